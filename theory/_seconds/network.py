@@ -65,8 +65,8 @@ class Network:
         other._random = self._random
         return other
 
-    def with_random_times(self, distribution: str) -> Network:
-        """A copy whose compute times are drawn.  Its own time must be their mean, which formulas go on using."""
+    def with_random_times(self, distribution: str | tuple[str | float, ...]) -> Network:
+        """A copy whose compute times are drawn.  Its own times must be their means, which formulas go on using."""
         other = self.replace()
         other._random = RandomTimes(distribution)
         return other
@@ -74,8 +74,11 @@ class Network:
     def with_batches(self, count: float) -> Network:
         """A copy whose gradients take so many times the batches.  Buckets are ready only during the last batch."""
         other = copy.copy(self)  # a search makes thousands, and their arguments need no new check
+        given = self.given["compute"]
+        is_listed = isinstance(given, list | tuple)
+        times = [count * units.seconds(time, "compute") for time in (given if is_listed else [given])]
         other.given = self.given | {
-            "compute": count * units.seconds(self.given["compute"], "compute"),
+            "compute": times if is_listed else times[0],
             "backward": self.given.get("backward", _BACKWARD) / count,
         }
         if self._random:

@@ -6,8 +6,8 @@ seconds to the rounds that it spans.  Gradient descent has ``T_comp + T_tx + lat
 latency.
 
 ``timeline`` checks the arguments (a ``Question``), finds that cycle, and simulates the first tasks as "events".  It
-hands open parameters, random compute times and fairly shared links to other modules.  ``round_seconds_by_simulation``
-finds the same time without cycles.
+hands open parameters, random compute times, asynchronous rounds and fairly shared links to other modules.
+``round_seconds_by_simulation`` finds the same time without cycles.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._letters.told import ROOM, Brief
+from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._timeline.delays import delays_in
 from verify_rates.theory._timeline.exchange import Exchange, Link, too_long
 from verify_rates.theory._timeline.graph import EventGraph, steps_shown
@@ -35,7 +36,7 @@ from verify_rates.theory._timeline.tasks import replay, simulate
 from verify_rates.theory._timeline.tasks.events import CHANGING
 from verify_rates.theory._timeline.tasks.load import NOTES_ON_SIZES
 from verify_rates.theory._timeline.tasks.long_rounds import LONG, short_round
-from verify_rates.theory._timeline.tasks.periods import constants, period_steps
+from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
 from verify_rates.theory._timeline.tasks.rounds import task_names
 from verify_rates.theory._timeline.tasks.simulate import Event
 from verify_rates.theory._timeline.walk import walk_on_cycle
@@ -46,6 +47,7 @@ if TYPE_CHECKING:
 
 with later():  # they need SymPy or NumPy
     from verify_rates.theory._timeline.algorithms import get_algorithm
+    from verify_rates.theory._timeline.asynchronous.line import asynchronous_time_line
     from verify_rates.theory._timeline.in_letters import in_letters
     from verify_rates.theory._timeline.shared import shared_time_line
     from verify_rates.theory._timeline.stragglers import stragglers, varies
@@ -206,7 +208,8 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     encode : seconds to compress one vector on the compute stream.  With "buckets(4, each=0.1ms, whole=2ms)", each of
         4 buckets is compressed and sent as soon as it is ready.  That takes ``each``, and its share of ``whole``.
     topology : the graph of ``gossip``. Without it, every worker has one neighbour.
-    n : the number of workers, unless ``topology`` or ``compute`` gives it.
+    n : the number of workers, unless ``topology`` or ``compute`` gives it.  It chooses no collective, whereas the
+        command takes a ring among its ``--workers``; ``collective="ring"`` gives that answer.
     collective : the algorithm of ``mean``, such as "ring" or "tree(chunks=4)"; :func:`verify_rates.collective` lists
         all. It holds the link until the next collective can start. A FIFO ring holds it for
         ``2(n-1)/n*T_tx + (2n-3)*latency``. If no such time exists, every transfer is its own task. "gossip" and
@@ -218,6 +221,8 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     link : "fifo"; "blocking" (the latency also holds the link); or "fair" (transfers share the link). "fair" gives a
         simulated :class:`.shared.SharedTimeLine` without cycle or formula.
     sampled : every step draws so many of the n workers.  If the workers are alike, an average involves only these.
+        If the step calls ``stale``, a round takes the first so many to finish, and drops updates older than tau.  The
+        result is then simulated, and also has their ``mean_age`` and the workers' ``shares``.
     steps : the number of steps that the events show, or that a simulated run has.
 
     Returns
@@ -248,6 +253,8 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
         if steps is not None:
             raise UsageError("a time line with open parameters has no events; give their values, or leave steps out.")
         return in_letters(method, hyper._asdict() if hasattr(hyper, "_asdict") else dict(hyper or {}), given)
+    if _is_asynchronous(method, hyper, given):
+        return asynchronous_time_line(get_method(method), hyper, steps, given)
     if varies(given.get("compute")):
         return stragglers(method, hyper, **given, **({} if steps is None else {"steps": steps}))
     if given.get("link") == "fair":
@@ -279,6 +286,11 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
         events=tuple(events),
         question=q,
     )
+
+
+def _is_asynchronous(method: str | Method, hyper: Hyper, given: Mapping[str, object]) -> bool:
+    found = get_method(method)
+    return given.get("sampled") is not None and "stale" in words_used(found, constants(found, hyper))
 
 
 def _has_letters(hyper: object, given: Mapping[str, object]) -> bool:
@@ -366,15 +378,19 @@ def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
     )
     said = any(given[name] is not None for name in compressed)
     topology = given.get("topology") is not None
+    has_number = given.get("n") not in (None, 1) and "gossip" not in q.words  # the command then takes a ring
+    has_workers = given.get("n") is not None or len(costs.compute) > 1
+    lacks_collective = has_workers and not q.carried and any(task.word == "mean" for task in q.tasks)
     notes = {
         "the compressor has no effect: the method compresses nothing.": said and not compresses,
         "no compressor and no bytes_share: whole vectors are sent.": compresses and not said,
         "encode has no effect: the method compresses nothing.": costs.encode > 0 and "compress" not in q.words,
         "latency, bandwidth and size have no effect: the method sends nothing.": not any(task.load for task in q.tasks),
-        "no collective: the time of an average is the same, however many workers there are.": not q.carried
+        "no collective: the time of an average is the same, however many workers there are.": lacks_collective
         and q.workers.senders == 1
-        and any(task.word == "mean" for task in q.tasks)
-        and (given.get("n") is not None or len(q.costs.compute) > 1),
+        and not has_number,
+        f"no collective, so an average is one transfer; {Hint.USUAL_RING}.": lacks_collective and has_number,
+        f"a round waits for all workers, so no model is stale; {Hint.FIRST_TO_FINISH}.": "stale" in q.words,
         "a gradient over all samples is assumed to last as long as any other.": "full_grad" in q.words,
         "an average is timed as if all workers take part, so the time is an upper bound.": any(
             task.load and task.load.chance < 1 for task in q.tasks

@@ -296,6 +296,11 @@ def asked(
         drawn["sampled"] = sample_size(sampled, whole(everyone, "n"))
         method = with_sampled_means(method, h, drawn["sampled"], everyone)
     words = words_used(method, h)
+    if drawn and "stale" in words and drawn["sampled"] != everyone:
+        raise Unsupported(
+            f"a repeating round of {method.name}: with sampled, a round takes the workers that finish first; "
+            "timeline and compare simulate that, at given values and on a steady link"
+        )
     if drawn and not (links or isinstance(compute, (list, tuple)) or "gossip" in words):
         n = drawn["sampled"]  # the workers are alike, so it does not matter which of them are drawn
         drawn["waits for"] = n

@@ -16,14 +16,16 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory._letters import units
 from verify_rates.theory._timeline.lettered_round import LetteredRound
 from verify_rates.theory._timeline.question import Costs, Question
-from verify_rates.theory._timeline.stragglers import Durations, _Drawn, durations
+from verify_rates.theory._timeline.stragglers import Durations, _Drawn, durations, varies
 from verify_rates.theory._timeline.tasks.cycles import compiled
 from verify_rates.theory._timeline.tasks.simulate import CostOf
 
 SAMPLE = 2**17  # times that stand for a distribution
 WIDEST = 10  # standard deviation over mean; the sample's mean then has a standard error of 3 %
+MOST_KINDS = 64  # different entries in a list with distributions; each gets a sample
 TASKS = 2**18  # of one simulation
 DELAYS = 32  # a simulation lasts at least so many times the longest delay
 SETTLING = 8  # the first of so many parts of a simulation is not counted
@@ -31,9 +33,9 @@ REFUSED = {"chance": "tosses coins", "uneven_grad": "has slow workers of its own
 
 
 class RandomTimes(NamedTuple):
-    """The text of a batch's distribution, and the batches of a gradient."""
+    """The text of a batch's distribution, or a text or a fixed time for each worker; and the batches of a gradient."""
 
-    distribution: str
+    distribution: str | tuple[str | float, ...]
     batches: float = 1
 
     def for_each_worker(self, question: Question, n: int) -> Question:
@@ -52,10 +54,13 @@ class RandomTimes(NamedTuple):
 
     def drawn(self, costs: Costs) -> CostOf:
         """Costs that draw a new time for every gradient."""
-        times = self._of_gradients(1)
-        kind = Durations(float(times.mean()), lambda rng, size: rng.choice(times, size), self.distribution)
+
+        def kind(worker: int) -> Durations:
+            times = self.of_gradients(1, worker)
+            return Durations(float(times.mean()), lambda rng, size: rng.choice(times, size), str(self.distribution))
+
         n = len(costs.compute)
-        return _Drawn(costs, [kind] * n, np.random.default_rng(0).spawn(n))
+        return _Drawn(costs, list(map(kind, range(n))), np.random.default_rng(0).spawn(n))
 
     def seconds_per_step(self, pattern: LetteredRound, costs: Costs, values: Mapping[str, np.ndarray]) -> np.ndarray:
         """At arrays of the letters' values."""
@@ -73,7 +78,7 @@ class RandomTimes(NamedTuple):
         rng = np.random.default_rng(0)
         for number, task in enumerate(pattern.tasks):
             if task.word == "grad":
-                lasts[:, number] = rng.choice(self._of_gradients(copies[number]), rounds)
+                lasts[:, number] = rng.choice(self.of_gradients(copies[number], task.stream[1]), rounds)
         source, target, arrives = np.array(pattern.edges, dtype=np.int64).T
         order = np.argsort(target, kind="stable")
         starts = np.zeros_like(lasts)
@@ -81,12 +86,33 @@ class RandomTimes(NamedTuple):
         first = rounds // SETTLING
         return float(starts[-1].max() - starts[first].max()) / (rounds - 1 - first) / steps
 
-    def _of_gradients(self, count: float) -> np.ndarray:
-        """A sample of the time of so many gradients.  A full gradient may have no whole number of batches."""
+    def of_gradients(self, count: float, worker: int) -> np.ndarray:
+        """A sample of a worker's time for so many gradients.  A full gradient may have no whole number of batches."""
+        own = self.distribution if isinstance(self.distribution, str) else self.distribution[worker]
         batches = count * self.batches
+        if not isinstance(own, str):
+            return np.array([batches * own])
         summands = max(1, round(batches))
-        sums = _sums(self.distribution, summands)
+        sums = _sums(own, summands)
         return sums if batches == summands else sums * (batches / summands)
+
+
+def of_each_worker(compute: object, n: int) -> tuple[str | float, ...]:
+    """The checked distribution or seconds of each worker, from one for all or from a list.
+
+    >>> of_each_worker(["10ms", "exponential(mean=1s)"], 2)
+    (0.01, 'exponential(mean=1s)')
+    """
+    given = list(compute) if isinstance(compute, (list, tuple)) else [compute] * n
+    if len(given) != n:
+        raise UsageError(f"compute holds {len(given)} times for {n} workers; give one for all, or one for each.")
+    times = tuple(one if isinstance(one, str) and varies(one) else units.seconds(one, "compute") for one in given)
+    kinds = list(dict.fromkeys(times))
+    if varies(kinds) and len(kinds) > MOST_KINDS:
+        raise UsageError(f"with distributions, compute may hold {MOST_KINDS} different entries, not {len(kinds)}.")
+    for distribution in (one for one in kinds if isinstance(one, str)):
+        mean_of(distribution)  # refuses one whose pace cannot be estimated
+    return times
 
 
 def mean_of(distribution: str) -> float:

@@ -62,7 +62,7 @@ def _has_bound_without_runs(subject: Subject) -> bool:
     """A listed parameter enters the bound with the value that the runs choose."""
     plan = subject.plan
     is_asked = plan.worst_case and not (plan.predict_only or subject.task.is_training or subject.method_as_run.shapes)
-    return is_asked and bool(subject.kept.stamp) and not subject.entry.lists
+    return is_asked and bool(subject.kept.stamp) and not (subject.entry.lists or subject.entry.is_asynchronous)
 
 
 def _needs_search(subject: Subject) -> bool:

@@ -18,9 +18,11 @@ from functools import cache
 
 import numpy as np
 
-from verify_rates._compare.answer.result import CLOSE, Basis, Point, Study, Trace, Tuning
+from verify_rates._compare.answer.result import CLOSE, Arrived, Basis, Point, Study, Trace, Tuning
 from verify_rates._compare.question.axes import Axis, Link
+from verify_rates._compare.question.entries import DELAY
 from verify_rates._compare.question.settings import BATCHES, Choice, batches_of, without_batches
+from verify_rates._compare.runs.asynchronous import arrived
 from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.measured import Measured
 from verify_rates._compare.runs.probes import has_momentum, is_plain_sgd
@@ -44,9 +46,11 @@ class Studying:
         self.subject = subject
         self._on_stage = on_stage
         special_case = special_case_of(subject)
+        on_links = {link: subject.on(link) for link in subject.plan.links}
         self._sgd = Studying(subject.sgd, on_stage=lambda _: None) if special_case else None
         self.predicted: Predicted = Predicted(subject, special_case, self._sgd.predicted if self._sgd else None)
-        self.measured = Measured(subject, self.predicted, special_case=special_case)
+        runs = {id(one): Measured(one, self.predicted, special_case=special_case) for one in on_links.values()}
+        self._measured = {link: runs[id(one)] for link, one in on_links.items()}  # shared, unless it is asynchronous
         self._lattices = {link: subject.lattice(link) for link in subject.plan.links}
         self._expected: dict[Link, list[Choice]] = {}
         self._predicted_steps: dict[Choice, float] = {}
@@ -59,11 +63,14 @@ class Studying:
             return [self._with_line(study, axis) for study, axis in zip(self.prediction(), plan.axes, strict=True)]
         self.predict()
         self._run()
-        chosen = {link: self.measured.best_on(lattice)[0] for link, lattice in self._lattices.items()}
+        chosen = {link: self._best_on(lattice)[0] for link, lattice in self._lattices.items()}
         shared = self._shared(list(chosen.values()))
-        warnings = on_brief_runs(self.subject, map(self.measured.best_on, self._lattices.values()))
+        warnings = on_brief_runs(self.subject, map(self._best_on, self._lattices.values()))
         shared = replace(shared, remarks=[*shared.remarks, *warnings])
         if not plan.worst_case or self.subject.task.is_training:
+            return [self._on_axis(shared, axis) for axis in plan.axes]
+        if self.subject.entry.is_asynchronous:
+            shared = replace(shared, origin="bounds draw the workers uniformly, but here the first to finish arrive")
             return [self._on_axis(shared, axis) for axis in plan.axes]
         if has_weights(self.subject.task.problem):
             shared = replace(shared, origin="its bounds need equal workers, and these have weights")
@@ -93,13 +100,16 @@ class Studying:
             choice = Choice(
                 point.tuned_settings | ({BATCHES: point.tuned_batches} if BATCHES in lattice.values else {})
             )
-            tuned = self.measured.anew(choice, point.tuned_gamma, point.tuned_steps, traces[place].steps[-1])
+            tuned = self._measured[link].anew(choice, point.tuned_gamma, point.tuned_steps, traces[place].steps[-1])
             if tuned.ending is not Ending.REACHED:
                 remarks.append(f"Warning: {study.title} misses the accuracy with more seeds, so its time is doubtful")
                 continue
             points[place] = _in_place_of(point, self._with_runs(point, lattice, choice, tuned))
             traces[place] = self._trace(lattice, choice, tuned)
         return replace(study, points=points, traces=traces, remarks=list(dict.fromkeys(remarks)))
+
+    def _best_on(self, lattice: Lattice) -> tuple[Choice, Tuned]:
+        return self._measured[lattice.link].best_on(lattice)
 
     def _doing(self, what: str) -> None:
         self._on_stage(f"{self.subject.entry.label} on {self.subject.task.problem.name}: {what}")
@@ -120,13 +130,13 @@ class Studying:
             self._tune(link)
 
     def _tune(self, link: Link) -> None:
-        lattice = self._lattices[link]
+        lattice, measured = self._lattices[link], self._measured[link]
         if self._sgd:
             self._sgd._tune(link)
-            self.measured.adopt(self._sgd.measured)
-        self.measured.tune(lattice, self._expected[link])
+            measured.adopt(self._sgd._measured[link])
+        measured.tune(lattice, self._expected[link])
         if given := self._at_given_batch(lattice):
-            self.measured.tune(given, self.predicted.favourites(given))
+            measured.tune(given, self.predicted.favourites(given))
 
     def _at_given_batch(self, lattice: Lattice) -> Lattice | None:
         """SGD is also measured without accumulation, which shows what the batch alone gains."""
@@ -142,6 +152,7 @@ class Studying:
         tuned = [setting for setting in subject.lattice(subject.plan.links[0]).settings if setting.is_tuned]
         usual = {**entry.method.hyper._field_defaults, **entry.fixed}
         named = {"gamma", *(setting.name for setting in tuned), *entry.hyper, *entry.ties}
+        named |= {DELAY} if entry.is_asynchronous else set()  # the time line sets it
         with_lists = subject.mildest | {name: values[-1] for name, values in entry.lists.items()}
         tuning = Tuning(
             settings=[setting.letter for setting in tuned if setting.name != BATCHES],
@@ -195,22 +206,23 @@ class Studying:
     def _on_axis(self, shared: Study, axis: Axis) -> Study:
         subject = self.subject
         lattices = [self._lattices[link] for link in axis.links]
-        shortfalls = (shortfall_of(subject, self.measured.best_on(lattice)[1]) for lattice in lattices)
+        shortfalls = (shortfall_of(subject, self._best_on(lattice)[1]) for lattice in lattices)
         return replace(
             self._with_line(shared, axis),
             points=[self._point(value, lattice) for value, lattice in zip(axis.values, lattices, strict=True)],
-            traces=[self._trace(lattice, *self.measured.best_on(lattice)) for lattice in lattices],
+            traces=[self._trace(lattice, *self._best_on(lattice)) for lattice in lattices],
+            arrivals=[self._arrived(lattice) for lattice in lattices if subject.entry.is_asynchronous],
             shortfall=next(filter(None, shortfalls), ""),
         )
 
     # --- one network ---
 
     def _point(self, value: float, lattice: Lattice) -> Point:
-        choice, tuned = self.measured.best_on(lattice)
+        choice, tuned = self._best_on(lattice)
         blank = Point(value, math.nan, math.nan, math.nan, {}, math.nan)
         point = self._with_runs(blank, lattice, choice, tuned)
         if given := self._at_given_batch(lattice):
-            point = replace(point, at_given_batch=_seconds(given, *self.measured.best_on(given)))
+            point = replace(point, at_given_batch=_seconds(given, *self._best_on(given)))
         return self._with_test_of_prediction(self._with_prediction(point, lattice), lattice)
 
     def _with_runs(self, point: Point, lattice: Lattice, choice: Choice, tuned: Tuned) -> Point:
@@ -259,14 +271,18 @@ class Studying:
         choice = self._expected[lattice.link][0]
         return replace(
             point,
-            at_prediction=lattice.seconds(choice, self.measured.at_prediction(choice)),
-            prediction_failed=self.measured.has_failed(choice) or point.predicted > CLOSE * point.tuned,
+            at_prediction=lattice.seconds(choice, self._measured[lattice.link].at_prediction(choice)),
+            prediction_failed=self._measured[lattice.link].has_failed(choice) or point.predicted > CLOSE * point.tuned,
         )
+
+    def _arrived(self, lattice: Lattice) -> Arrived:
+        choice, _ = self._best_on(lattice)
+        return arrived(lattice, choice, self.subject.task)
 
     def _trace(self, lattice: Lattice, choice: Choice, tuned: Tuned) -> Trace:
         subject = self.subject
-        steps, errors, _ = self.measured.record(choice, tuned)
-        bits = subject.costs.bits(choice, steps)
+        steps, errors, _ = self._measured[lattice.link].record(choice, tuned)
+        bits = lattice.costs.bits(choice, steps)
         return Trace(
             target=subject.runner.eps(subject.task),
             steps=steps.tolist(),

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from verify_rates._compare.answer.asynchrony import on_asynchrony, without_theory
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.text import Sweep, by_problem
@@ -30,6 +31,8 @@ def caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
         sentence if len(names) == len(races) else f"{sentence.removesuffix('.')} ({'; '.join(names)})."
         for sentence, names in problems.items()
     ]
+    studies = [study for sweep in sweeps for study in sweep.studies]
+    sentences[:0] = [f"{sentence}." for sentence in (*on_asynchrony(studies), *without_theory(studies))]
     if len(races[0].studies) > 1:
         sentences += [*_on_momentum(races), *_on_ranges(races)]
     return sentences

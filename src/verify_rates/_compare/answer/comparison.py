@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from verify_rates._compare.answer import tables, text
 from verify_rates._compare.answer.notes import notes
 from verify_rates._compare.answer.result import (
+    Arrived,
     Basis,
     Exponent,
     Gap,
@@ -215,6 +216,7 @@ def study_from(data: Data) -> Study:
         "outcome": _outcome(data),
         "tuning": data.get("tuning") and Tuning(**data["tuning"]),
         "traces": [_trace(fields) for fields in data.get("traces", ())],
+        "arrivals": [Arrived(**_with_numbers(fields)) for fields in data.get("arrivals", ())],
     }
     return Study(**{**data, **parts})
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
+from verify_rates._compare.answer.asynchrony import on_asynchrony
 from verify_rates._compare.answer.caveats import FAIR_BASELINE, has_fair_baseline
 from verify_rates._compare.answer.result import Basis, Study
 from verify_rates._compare.answer.text import (
@@ -31,7 +32,8 @@ def sentences_of_notes(sweeps: Sequence[Sweep], network: str) -> list[str]:
     for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
         group = groups[0]
         of_methods = (note for study in group for note in (*_how_it_ran(study), *_what_is_missing(study)))
-        for note in dict.fromkeys([*_tuning(group), *_warnings(groups), *group[0].task, *of_methods]):
+        of_arrivals = on_asynchrony([study for each in groups for study in each])
+        for note in dict.fromkeys([*_tuning(group), *_warnings(groups), *group[0].task, *of_methods, *of_arrivals]):
             problems.setdefault(note, []).append(group[0].problem)
     lines = [f"Steps are {source_of_steps(studies[0])}, and their seconds are modelled: {network}."]
     if not studies[0].is_measured:

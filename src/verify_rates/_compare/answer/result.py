@@ -161,6 +161,30 @@ class Trace:
 
 
 @dataclass(frozen=True)
+class Arrived:
+    """The updates of an asynchronous method on one network, at its tuned values.
+
+    Attributes
+    ----------
+    buffer : a round takes the first so many updates of the workers.
+    tau, dropped : an update that is older than so many rounds is paid for and dropped; and the share of such updates.
+    mean_age : in rounds, of the updates that are used.
+    shares : each worker's share of these.  Differences of under a tenth, or by chance alone, are left out.
+    buffer_of_shares : the buffer that gives these shares.  It is the smallest on offer if ``buffer`` takes all workers.
+    shift : the error at the minimiser of the objective with these shares as weights, over the first error.
+    """
+
+    workers: int
+    buffer: int
+    tau: int
+    mean_age: float
+    dropped: float
+    shares: list[float]
+    buffer_of_shares: int
+    shift: float
+
+
+@dataclass(frozen=True)
 class Tuning:
     """The freedom that a method had.
 
@@ -263,7 +287,7 @@ class Study:
     fixed : in results of version 1.0, the hyper-parameters that the bound has imposed on the runs.
     functions : the class of the problem, if it is neither "strongly convex" nor "nonconvex".
     task : sentences on its data and its target.
-    traces : one for each point.
+    traces, arrivals : one for each point.  Only an asynchronous method has arrivals.
     is_measured : False if only the prediction was asked for.  Then nothing is known of tuned runs.
     line, predicted_line : the bound's seconds and regime, and the predicted seconds; also between the points.
     remarks : sentences on what is unusual about its task, or about the seconds of its steps.
@@ -312,6 +336,7 @@ class Study:
     tuning: Tuning | None = None
     traces: list[Trace] = field(default_factory=list)
     is_measured: bool = True
+    arrivals: list[Arrived] = field(default_factory=list)
 
     @property
     def is_claim(self) -> bool:

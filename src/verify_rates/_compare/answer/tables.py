@@ -14,7 +14,7 @@ import textwrap
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from verify_rates._compare.answer.result import Basis, Gap, Point, Study
+from verify_rates._compare.answer.result import Arrived, Basis, Gap, Point, Study
 from verify_rates._compare.answer.text import Sweep, by_problem, upper_edge, wrapped
 from verify_rates._compare.words import duration, settings_in_words, short, value_in_words
 
@@ -39,13 +39,14 @@ def cells_of_seconds(sweeps: Sequence[Sweep]) -> Iterator[tuple[str, list[list[s
     for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
         cells = [["", "", *(value_in_words(sweep.axis, value) + " " for sweep in sweeps for value in sweep.values)]]
         for studies in zip(*groups, strict=True):
-            rows = _rows(studies[0], [point for study in studies for point in study.points])
+            points = [point for study in studies for point in study.points]
+            rows = _rows(studies[0], points, [one for study in studies for one in study.arrivals])
             for place, (name, row) in enumerate(rows.items()):
                 cells.append(["" if place else studies[0].title, name, *row])
         yield _title(groups[0]), cells
 
 
-def _rows(study: Study, points: Sequence[Point]) -> dict[str, list[str]]:
+def _rows(study: Study, points: Sequence[Point], arrivals: Sequence[Arrived] = ()) -> dict[str, list[str]]:
     """Every cell ends in a place for the mark of a failed prediction."""
     if not study.is_measured:
         return _predicted_rows(study, points)
@@ -57,6 +58,9 @@ def _rows(study: Study, points: Sequence[Point]) -> dict[str, list[str]]:
         rows[f"  with {name}"] = [_chosen(point.tuned, point.tuned_settings[name]) for point in points]
     if study.tuning and len(study.tuning.batches) > 1:
         rows["  batches B"] = [_chosen(point.tuned, point.tuned_batches) for point in points]
+    if arrivals:
+        pairs = list(zip(points, arrivals, strict=True))
+        rows["  mean age"] = [_chosen(point.tuned, one.mean_age) for point, one in pairs]
     if not all(math.isnan(point.at_given_batch) for point in points):
         rows["at B = 1"] = [f"{short(point.at_given_batch)} " for point in points]
     if not all(math.isnan(point.predicted) for point in points):

@@ -21,7 +21,7 @@ from verify_rates._arguments import userfile
 from verify_rates._compare.question.settings import Setting, delay, local_steps, one_of
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.question.values import as_numbers, listed
-from verify_rates.errors import Unsupported, UsageError, found
+from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._kinds import words_in
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._traced.clock import clock_of
@@ -49,6 +49,7 @@ class Entry:
     compressor : the one that the user has asked for.
     names_compressor : it was given for this method alone, and is part of its name.
     lists : the values among which further hyper-parameters are tuned.
+    buffers : the buffer sizes that the user has given to an asynchronous method.
     """
 
     method: Method
@@ -57,6 +58,7 @@ class Entry:
     compressor: str | Compressor | None = None
     names_compressor: bool = False
     lists: Mapping[str, tuple[float, ...]] = field(default_factory=dict)
+    buffers: tuple[int, ...] = ()
 
     @property
     def label(self) -> str:
@@ -75,6 +77,8 @@ class Entry:
         for name, values in self.lists.items():
             each = ", ".join(f"{value:g}" for value in values)
             given.append(f"{name}=[{each}]")
+        if self.buffers:
+            given.append(f"buffer={list(self.buffers) if len(self.buffers) > 1 else self.buffers[0]}")
         return ", ".join(given + [f"compressor={self.compressor}"] * self.names_compressor)
 
     @property
@@ -114,6 +118,11 @@ class Entry:
         return any(map(draws, self.words))
 
     @property
+    def is_asynchronous(self) -> bool:
+        """Its tau is no delay to be tuned, but the age beyond which an update is dropped."""
+        return "stale" in self.words
+
+    @property
     def compresses(self) -> bool:
         return not self.words.isdisjoint({"compress", "masked"})
 
@@ -138,7 +147,7 @@ class Entry:
         """The hyper-parameters that may be tuned.  A fixed round or delay has its one value."""
         given = {name: (value,) for name, value in self.fixed.items()} | dict(self.lists)
         counts = {self.round_length: local_steps} if self.round_length else {}
-        if DELAY in self.method.hyper._fields:
+        if DELAY in self.method.hyper._fields and not self.is_asynchronous:
             counts.setdefault(DELAY, delay)
         others = [name for name in self.lists if name not in counts]
         return (
@@ -183,6 +192,11 @@ def entries_of(
     for entry in entries:
         if sum(other.label == entry.label for other in entries) > 1:
             raise UsageError(f"{entry.label} is given twice; give every method once.")
+        if entry.claims and entry.is_asynchronous:
+            raise UsageError(
+                f"the claim {entry.claims[0].id} is not about the arrivals of a time line, which compare gives to "
+                f"{entry.method.name}; test it with check."
+            )
         if entry.names_compressor and not entry.compresses:
             raise UsageError(f"{entry.method.name} does not compress; leave its compressor out.")
         if len({is_convex(claim) for claim in entry.claims}) < len(entry.claims):
@@ -223,15 +237,22 @@ def entry_of(spec: MethodSpec) -> Entry:
         raise UsageError(f"compare chooses gamma itself; leave it out of {method.name}.")
     hyper = dict(hyper)
     compressor = None if "compressor" in method.hyper._fields else hyper.pop("compressor", None)
+    has_buffer = "buffer" in hyper and "buffer" not in method.hyper._fields
+    sizes = as_numbers(hyper.pop("buffer"), "buffer") if has_buffer else ()
+    buffers = {whole(int(size) if size % 1 == 0 else size, "buffer") for size in sizes}
     numbers = {name: as_numbers(given, name) for name, given in hyper.items()}
     if (count := math.prod(map(len, numbers.values()))) > MOST_COMBINATIONS:
         raise UsageError(f"the lists of {method.name} have {count} combinations; give at most {MOST_COMBINATIONS}.")
     variants = Entry(method, {}, lists=numbers).variants
     checked = {name: tuple(sorted({getattr(one, name) for one in variants})) for name in numbers}
-    return Entry(
+    entry = Entry(
         method,
         {name: values[0] for name, values in checked.items() if len(values) == 1},
         compressor=cast("str | Compressor | None", compressor),
         names_compressor=compressor is not None,
         lists={name: values for name, values in checked.items() if len(values) > 1},
+        buffers=tuple(sorted(buffers)),
     )
+    if buffers and not entry.is_asynchronous:
+        raise UsageError(f"{method.name} waits for all workers, so it has no buffer; a method with stale has one.")
+    return entry

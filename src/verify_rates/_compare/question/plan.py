@@ -34,7 +34,7 @@ class Plan:
     most_rounds : a run that needs more is cut.
     overshoot : a run may rise above its first error.
     cores : those that the seeds of one run may use.
-    random_times : the distribution of a batch's time, if it varies.  The network then has its mean.
+    random_times : the distribution of a batch's time, if it varies; or one for each worker.  The network has the means.
     """
 
     axes: tuple[Axis, ...]
@@ -52,7 +52,7 @@ class Plan:
     most_rounds: float = math.inf
     overshoot: bool = True
     cores: int = 1
-    random_times: str = ""
+    random_times: str | tuple[str | float, ...] = ""
 
     @property
     def links(self) -> list[Link]:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 # All other settings are hyper-parameters, whose names have no spaces.
 SHARE = "delta"  # of the entries that a sparsifier keeps
 BATCHES = "batches a gradient"  # B of them cost B times the computation, and divide the noise's variance by B
+BUFFER = "buffer size"  # the updates that a round of an asynchronous method waits for
 
 COUNTS = tuple(2**power for power in range(11))  # of local steps, of a delay, and of 1/delta
 BATCH_COUNTS = tuple(2**power for power in range(17))
@@ -55,7 +56,7 @@ class Choice(Mapping[str, float]):
 
 def hyper_of(settings: Settings) -> dict[str, float]:
     """The hyper-parameters among the settings."""
-    return {name: value for name, value in settings.items() if name not in (SHARE, BATCHES)}
+    return {name: value for name, value in settings.items() if name not in (SHARE, BATCHES, BUFFER)}
 
 
 def batches_of(settings: Settings) -> int:
@@ -128,6 +129,13 @@ def delay(name: str, values: Iterable[float] | None = None) -> Setting:
 def share(values: Iterable[float]) -> Setting:
     shares = tuple(sorted(values, reverse=True))
     return Setting(SHARE, shares, _if_smaller, SHARE, limits=(1,), off=1, when_off="compression does not pay")
+
+
+def buffer(n: int, values: Iterable[float] = ()) -> Setting:
+    """Of n workers.  A round that waits for all of them is synchronous."""
+    counts = tuple(sorted(set(values) or {n, *(count for count in COUNTS if count < n)}, reverse=True))
+    when_off = "asynchrony does not pay"
+    return Setting(BUFFER, counts, _if_smaller, BUFFER, limits=(1, n), leaps=counts, off=n, when_off=when_off)
 
 
 def accumulation(values: Iterable[float]) -> Setting:

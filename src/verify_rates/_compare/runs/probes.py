@@ -15,7 +15,7 @@ from typing import cast
 import numpy as np
 
 from verify_rates._compare.question.messages import Messages
-from verify_rates._compare.question.settings import SHARE, Choice, Settings, hyper_of
+from verify_rates._compare.question.settings import BATCHES, BUFFER, SHARE, Choice, Settings, hyper_of
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.runner import FEW_STEPS, Runner
 from verify_rates._compare.runs.subject import SGD, Subject
@@ -55,7 +55,7 @@ def has_momentum(subject: Subject, choice: Choice) -> bool:
     """Whether one gradient still moves the model long after it has reached every worker."""
     runner = _uncompressed(subject)
     counts = {one.name: subject.mildest[one.name] for one in subject.entry.settings if one.when_off}
-    settings = hyper_of(subject.complete(choice | counts))
+    settings = _of_probe(subject, choice | counts | _of_all_workers(subject))
     task = Task(cast(Oracle, _Impulse(subject.task.problem.n)), convex=False, target=1.0)
     try:
         early, late = (runner.moves(task, settings, GAMMA, lags * runner.lag(settings)).mean() for lags in LAGS)
@@ -67,15 +67,24 @@ def has_momentum(subject: Subject, choice: Choice) -> bool:
 def is_plain_sgd(subject: Subject, choice: Choice) -> bool:
     """Whether it takes the steps of SGD at this choice, at all times and with the same noise."""
     compresses = subject.messages and not (subject.messages.is_sparse and choice[SHARE] == 1)
-    settings = hyper_of(subject.complete(choice))
+    settings = _of_probe(subject, choice)
     if compresses or subject.runner.lag(settings) > 1 or subject.full_gradient_batches > 1:
         return False
     method = subject.entry.method
-    clock = clock_of(method.program, method.hyper(**settings, gamma=GAMMA))
+    clock = clock_of(method.program, method.hyper(**hyper_of(settings), gamma=GAMMA))
     steps = STEPS + max(clock.turns, default=0) + 2 * clock.period
     if clock.drifts or steps > FEW_STEPS or subject.entry.tosses_coins:
         return False
     return all(_moves_like_sgd(subject, settings, steps, L) for L in SCALES)
+
+
+def _of_probe(subject: Subject, choice: Choice) -> Settings:
+    return {name: value for name, value in subject.complete(choice).items() if name not in (SHARE, BATCHES)}
+
+
+def _of_all_workers(subject: Subject) -> Settings:
+    """The first gradient of a slow worker would look like momentum."""
+    return {BUFFER: subject.task.problem.n} if subject.entry.is_asynchronous else {}
 
 
 def _moves_like_sgd(subject: Subject, settings: Settings, steps: int, L: float) -> bool:

@@ -22,6 +22,11 @@ def remarks_on(subject: Subject, chosen: Collection[Choice]) -> Iterator[str]:
         yield "All runs start at a random point next to 0, since a method cannot leave 0 itself"
     for parameter, tie in subject.entry.ties.items():
         yield f"{name} runs with {parameter} = {tie}"
+    if subject.entry.is_asynchronous and (subject.plan.sampled or task.problem.n) < task.problem.n:
+        yield (
+            f"Warning: all {task.problem.n} workers of {name} compute at once, but only the {subject.plan.sampled} "
+            "sampled ones of a synchronous method; to fix the buffer alone, write 'fedbuff(buffer=2)'"
+        )
     if subject.full_gradient_batches > 1:
         yield f"{name} takes full gradients, and each costs as much as {short(subject.full_gradient_batches)} batches"
     topology = subject.plan.runs_of(subject.entry).get("topology")

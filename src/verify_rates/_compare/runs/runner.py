@@ -7,7 +7,7 @@ there?  It lays out a ``Run`` for a *horizon*, the most steps worth waiting for.
 
 A search uses one or two seeds, and so favours lucky step sizes.  Reported times therefore come from *fresh* seeds,
 which had no part in it.  The steps do not depend on the network, so every run is kept in a cache and serves all
-networks.
+networks.  Only those of an asynchronous method do, since its arrivals follow from its time line.
 """
 
 from __future__ import annotations
@@ -44,6 +44,7 @@ from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED, STAYS
+from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers
 
 MOST_STEPS = 400_000  # to the accuracy, in one run
 RECORDS = {False: 60, True: 90}  # of a run that searches, and of one that measures
@@ -149,6 +150,7 @@ class Runner:
     options : further arguments of ``simulate``.
     schedule, overshoot, cores : as in the plan.
     uncompiled : why its runs have fallen back to NumPy.
+    workers : of an asynchronous method at some settings.  Their time line gives a run its arrivals and its tau.
     """
 
     method: Method
@@ -164,6 +166,7 @@ class Runner:
     overshoot: bool = True
     cores: int = 1
     uncompiled: list[str] = field(default_factory=list)
+    workers: Callable[[Settings], AsynchronousWorkers] | None = None
 
     def eps(self, task: Task) -> float:
         """The accuracy on this task."""
@@ -212,6 +215,9 @@ class Runner:
 
     def lag(self, settings: Settings) -> int:
         """The steps until a gradient has reached every worker."""
+        if self.workers:
+            workers = self.workers(settings)
+            return self.period(settings) * math.ceil(workers.n / workers.buffer)
         has_queue = any(kind.is_queue for kind in self.method.kinds.values())
         return self.period(settings) * (1 + has_queue * int(settings.get(DELAY, 0)))
 
@@ -260,7 +266,11 @@ class Runner:
         return Record(each[0].steps, np.vstack([one.values for one in each]), any(one.drifts for one in each))
 
     def _key_of_run(self, task: Task, run: Run) -> list[object]:
-        return self.key("run", task, dict(run.settings), *run[1:])
+        return self.key("run", task, self._deciding(run.settings), *run[1:])
+
+    def _deciding(self, settings: Settings) -> dict[str, object]:
+        """The settings in a key, with all that decides the arrivals."""
+        return {**settings, "time line": repr(self.workers(settings))} if self.workers else dict(settings)
 
     def _of_trials(self, task: Task, run: Run, trials: Sequence[int]) -> Record:
         """A step size at which a proximal step cannot be solved counts as one that diverges."""
@@ -292,7 +302,7 @@ class Runner:
             of_gradient_descent = steps * usual * math.sqrt(task.values["G0"])
             return [probe * of_gradient_descent / once]
 
-        return self.kept.get(self.key("unit", task, settings), unit)[0]
+        return self.kept.get(self.key("unit", task, self._deciding(settings)), unit)[0]
 
     def moves(self, task: Task, settings: Settings, gamma: float, steps: int, away: float = 0.0) -> np.ndarray:
         """How far the models have come after a few steps; one row for each worker, or one for a shared model.
@@ -340,6 +350,8 @@ class Runner:
         compressor = self.compressor(task, settings)
         draws_entries = compressor is not None and getattr(compressor, "random", True)
         draws_workers = not {"sampled", "topology"}.isdisjoint(self.options)
+        if self.workers:
+            draws_workers = self.workers(settings).is_random
         return task.problem.stochastic or draws_entries or draws_workers or any(map(draws, self.words))
 
     def term(self, settings: Settings) -> int:
@@ -371,10 +383,15 @@ class Runner:
 
     def _history(self, task: Task, run: Run, trials: Sequence[int] | None = None) -> History:
         options = {"x0": task.start if task.is_nudged else None, "measures": [self.measure], **self.options}
+        hyper = {**hyper_of(run.settings), "gamma": run.gammas}
+        if self.workers:
+            workers = self.workers(run.settings)
+            hyper[DELAY] = workers.tau
+            options |= {"sampled": workers.buffer if workers.buffer < workers.n else None, "delays": workers.ages}
         simulated = partial(
             self._simulate,
             task.problem_at(batches_of(run.settings)),
-            {**hyper_of(run.settings), "gamma": run.gammas},
+            hyper,
             compressor=self.compressor(task, run.settings),
             seeds=run.seeds if trials is None else trials,
             seed=run.seed,

@@ -10,21 +10,33 @@ choice.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 import numpy as np
 
 from verify_rates._compare.question.axes import Axis, Link
-from verify_rates._compare.question.entries import Entry, entry_of
+from verify_rates._compare.question.entries import DELAY, Entry, entry_of
 from verify_rates._compare.question.messages import Messages, messages_of
 from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.settings import COUNTS, SHARE, Choice, Setting, Settings, accumulation, share
+from verify_rates._compare.question.settings import (
+    BUFFER,
+    COUNTS,
+    SHARE,
+    Choice,
+    Setting,
+    Settings,
+    accumulation,
+    buffer,
+    share,
+)
 from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.asynchronous import AsynchronousCosts
 from verify_rates._compare.runs.costs import Costs
 from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._work.kept import Kept
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._accumulated import is_noisy
 from verify_rates.solvers._models import method_on
 from verify_rates.solvers._own import is_own
@@ -33,6 +45,7 @@ from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._letters import units
 from verify_rates.theory._seconds.network import Network
 from verify_rates.theory._timeline.in_letters import entries_of
+from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
 
 SGD = "gd"
 NOISY_WORDS = frozenset({"grad", "grad_pair", "uneven_grad"})
@@ -43,7 +56,10 @@ SHORTER = 0.95  # a share is worth trying if its message is shorter than this sh
 
 @dataclass(frozen=True)
 class Subject:
-    """``messages`` is its compressor, if it compresses.  ``kept_of_sgd`` has the work that all methods share."""
+    """``messages`` is its compressor, if it compresses.  ``kept_of_sgd`` has the work that all methods share.
+
+    The runs of an asynchronous method depend on the network.  They are on ``link``, or else on the plan's first one.
+    """
 
     entry: Entry
     task: Task
@@ -51,6 +67,7 @@ class Subject:
     kept: Kept
     messages: Messages | None = None
     kept_of_sgd: Kept = field(default_factory=Kept)
+    link: Link | None = None
 
     @classmethod
     def of(cls, entry: Entry, task: Task, plan: Plan, kept: Kept | None = None) -> Subject:
@@ -58,7 +75,19 @@ class Subject:
 
     def __reduce__(self) -> tuple[type[Subject], tuple[object, ...]]:
         """Another process gets the question, and none of the work on it."""
-        return Subject, (self.entry, self.task, self.plan, self.kept, self.messages, self.kept_of_sgd)
+        return Subject, (self.entry, self.task, self.plan, self.kept, self.messages, self.kept_of_sgd, self.link)
+
+    def on(self, link: Link) -> Subject:
+        """The subject whose runs hold on this network."""
+        if not self.entry.is_asynchronous or link == (self.link or self.plan.links[0]):
+            return self
+        if link not in self._on_others:
+            self._on_others[link] = replace(self, link=link)
+        return self._on_others[link]
+
+    @cached_property
+    def _on_others(self) -> dict[Link, Subject]:
+        return {}
 
     @property
     def is_sgd(self) -> bool:
@@ -86,6 +115,7 @@ class Subject:
             schedule=plan.schedule,
             overshoot=plan.overshoot,
             cores=plan.cores,
+            workers=self.costs.workers if isinstance(self.costs, AsynchronousCosts) else None,
         )
 
     def complete(self, choice: Settings) -> dict[str, float]:
@@ -96,7 +126,7 @@ class Subject:
     def _tied(self, tie: str, choice: Settings) -> float:
         problem = self.task.problem
         if tie != SHARE:
-            return (self.plan.sampled or problem.n) / problem.n
+            return choice.get(BUFFER, self.plan.sampled or problem.n) / problem.n
         constants = self.messages.at(problem.d, choice.get(SHARE, 1)).constants(problem.d) if self.messages else {}
         return 1 / (1 + constants["omega"]) if "omega" in constants else constants.get("delta", 1.0)
 
@@ -104,7 +134,20 @@ class Subject:
 
     @cached_property
     def costs(self) -> Costs:
-        return self.costs_with(self.complete)
+        if not self.entry.is_asynchronous:
+            return self.costs_with(self.complete)
+        if self.messages and self.messages.is_counted:
+            raise Unsupported(f"an asynchronous race with {self.messages.words}: its messages vary in length")
+        each = of_each_worker(self.plan.random_times or self.plan.network["compute"], self.task.problem.n)
+        return AsynchronousCosts(
+            self.method_as_run,
+            self._network,
+            self.complete,
+            self._pieces,
+            times=RandomTimes(each, self.full_gradient_batches),
+            link=self.link or self.plan.links[0],
+            has_tau=DELAY in {*self.entry.fixed, *self.entry.lists},
+        )
 
     def costs_with(self, complete: Callable[[Choice], Settings]) -> Costs:
         """The costs if the other hyper-parameters follow from a choice in this way."""
@@ -154,7 +197,17 @@ class Subject:
             settings = (given or self._shares, *settings)
         if is_noisy(self.task.problem) and NOISY_WORDS & self.entry.words:
             settings = (*settings, accumulation(self.plan.batches))
-        return Lattice(settings, self.costs, link)
+        if self.entry.is_asynchronous:
+            settings = (*settings, self.buffers)
+        return Lattice(settings, self.on(link).costs, link)
+
+    @cached_property
+    def buffers(self) -> Setting:
+        """The sizes on offer to an asynchronous method.  The plan's sample is its buffer, unless it has its own."""
+        n, given = self.task.problem.n, self.entry.buffers or tuple(filter(None, [self.plan.sampled]))
+        if max(given, default=n) > n:
+            raise UsageError(f"the buffer of {self.entry.method.name} holds at most {n} updates, one of each worker.")
+        return buffer(n, given)
 
     @cached_property
     def mildest(self) -> Choice:
@@ -178,7 +231,8 @@ class Subject:
         """With their indices, large shares are as long as whole vectors.  These are left out."""
         assert self.messages is not None
         first, *others = self.messages.shares(self.task.problem.d, [1 / count for count in COUNTS])
-        lattice = Lattice((share([first]), *self.entry.settings), self.costs, NARROW_LINK)
+        of_all = [buffer(self.task.problem.n)] * self.entry.is_asynchronous
+        lattice = Lattice((share([first]), *self.entry.settings, *of_all), self.costs, NARROW_LINK)
         longest = SHORTER * lattice.pace(lattice.mildest)
         return share([first, *(one for one in others if lattice.pace(lattice.mildest | {SHARE: one}) < longest)])
 

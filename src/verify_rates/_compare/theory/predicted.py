@@ -72,6 +72,8 @@ class Predicted:
         subject = self._subject
         if subject.task.is_training:
             return "A loss has no prediction, since the quadratic model describes only the end of a training"
+        if subject.entry.is_asynchronous:
+            return f"{subject.entry.title} has no prediction, since the model knows no arrivals of a time line"
         if has_weights(subject.task.problem):
             return "The prediction needs equal workers, and these have weights"
         if subject.plan.schedule != CONSTANT:

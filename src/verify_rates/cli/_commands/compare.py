@@ -52,7 +52,12 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--delta", help="Share of the entries sent, as 0.1 or 0.05:1:5 (default: each method's best).")
 @click.option("--compressor", help="As scaled_sign, rounded:8 or low_rank:2 (default: the method's own, or top-k).")
 @click.option("--network", "measured", multiple=True, metavar="FILE", help="A measured link, for what is not given.")
-@click.option("--compute", type=Measured("slowest"), help="Time of one batch, or its distribution (default: 10ms).")
+@click.option(
+    "--compute",
+    type=Measured("slowest"),
+    multiple=True,
+    help="Time of one batch, or its distribution (default: 10ms); several: one a worker.",
+)
 @click.option("--size", type=Measured("size"), help="One uncompressed vector (default: 50MB, or your model's).")
 @click.option("--workers", type=COUNT, help="How many workers there are (default: 4).")
 @click.option("--collective", metavar="SPEC", help="What carries out an average, as for timeline: ring, direct, ...")
@@ -113,6 +118,7 @@ def compare(
 
     A method may fix its parameters, as 'slowmo(beta=0.5)', or tune them, as 'slowmo(beta=[0, 0.5, 0.9])'.
     The step size, the batch, H, tau and delta are chosen for each network.
+    An asynchronous method also gets its best buffer size, unless that is given, as in 'fedbuff(buffer=2)'.
     The details have all intervals, settings and theorems. They also explain the bounds' gap, which needs more runs.
     Finished runs are kept, so the same command continues after an interrupt.
 

@@ -36,6 +36,7 @@ with later():
     from verify_rates.theory._inputs import measured, traces
     from verify_rates.theory._inputs.traces import outage
     from verify_rates.theory._timeline import collectives, pipelines, question
+    from verify_rates.theory._timeline.asynchronous.line import AsynchronousTimeLine
     from verify_rates.theory._timeline.coins import expected_time
     from verify_rates.theory._timeline.line import _has_letters
     from verify_rates.theory._timeline.line import timeline as read
@@ -288,6 +289,10 @@ def _time(method: str, pairs: Sequence[str], shown: _Shown, given: dict[str, Any
             "--compute says times that vary already: --stragglers says no more, and there is no one time line to show."
         )
     found = read(method, _hyper(pairs), compute=times, **given)
+    if isinstance(found, AsynchronousTimeLine):
+        if plot or page or chrome or spread:
+            raise UsageError("an asynchronous time line has no events to show, and takes its stragglers by --compute.")
+        return click.echo(found.to_json(indent=1)) if as_json else shown.print(found)
     for path, write in ((plot, "plot"), (page, "to_html"), (chrome, "to_chrome")):
         if path:
             getattr(found, write)(path)

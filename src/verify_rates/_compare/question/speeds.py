@@ -1,0 +1,67 @@
+"""The argument ``compute``: the time of a batch or its distribution, for all workers or for each."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from verify_rates._compare.question.values import listed
+from verify_rates._compare.words import in_a_row, value_in_words
+from verify_rates.errors import UsageError
+from verify_rates.theory._letters import units
+from verify_rates.theory._timeline.random_pace import mean_of, of_each_worker
+from verify_rates.theory._timeline.stragglers import varies
+
+MOST_NAMED = 3  # groups of alike workers, in a sentence
+
+
+class Speeds(NamedTuple):
+    """``mean`` is the ``compute`` of a time line.  ``random`` has the distributions, and is empty if there is none."""
+
+    mean: object
+    random: str | tuple[str | float, ...]
+    workers: int | None  # if there is a time for each
+
+    def require_workers(self, counts: Iterable[int], sampled: int | None) -> None:
+        """Refuse problems with these numbers of workers, or a sample, if the times do not fit them."""
+        for n in counts:
+            if self.workers not in (None, n):
+                raise UsageError(f"compute holds {self.workers} times for {n} workers; give one, or one for each.")
+        if sampled is not None and isinstance(self.mean, list):
+            raise UsageError(
+                "a sample of workers with unequal speeds has no time line; leave sampled out, "
+                "and give an asynchronous method its buffer as in 'fedbuff(buffer=2)'."
+            )
+
+    def in_words(self, work: str) -> str:
+        """As ``10 ms a batch``."""
+        if not isinstance(self.mean, list):
+            return f"{self.random or _time(units.seconds(self.mean, 'compute'))} a {work}"
+        groups = [(time, len(list(alike))) for time, alike in itertools.groupby(self.random or self.mean)]
+        if len(groups) > MOST_NAMED:
+            return f"{_time(min(self.mean))} to {_time(max(self.mean))} a {work}{' on average' * bool(self.random)}"
+        return f"a {work} takes " + in_a_row([f"{_time(time)} on {count}" for time, count in groups]) + " of them"
+
+
+def speeds_of(compute: object) -> Speeds:
+    """The checked times.
+
+    >>> speeds_of(["10ms", "10ms", "40ms"]).in_words("batch")
+    'a batch takes 10 ms on 2 and 40 ms on 1 of them'
+    """
+    given = listed(compute)
+    if not given:
+        raise UsageError("compute must hold at least one time.")
+    times = of_each_worker(given, len(given))
+    means = [mean_of(time) if isinstance(time, str) else time for time in times]
+    if min(means) == 0:
+        raise UsageError("compute must be above 0, or more steps would cost nothing.")
+    workers = len(times) if len(times) > 1 else None
+    if len(set(times)) > 1:
+        return Speeds(means, times if varies(times) else "", workers)
+    return Speeds(means[0], times[0], workers) if isinstance(times[0], str) else Speeds(given[0], "", workers)
+
+
+def _time(time: str | float) -> str:
+    return time if isinstance(time, str) else value_in_words("latency", time)

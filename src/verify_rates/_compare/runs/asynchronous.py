@@ -1,0 +1,152 @@
+"""The runs and the seconds of a method whose workers do not wait for each other.
+
+Its step calls ``stale``.  A round takes the updates that are finished first, and their number is the *buffer size*.
+Who arrives, and how old an update is, follows from the workers' time line, of which every seed has its own.  So the
+steps to the target depend on the network (the *link*), and each network gets its own runs.  Their seconds are those of
+as many rounds in the mean of many time lines.
+
+Unless the user has given tau, it is the oldest age in these time lines, so that next to nothing is dropped.
+``arrived`` sums up a *choice* of the tuned settings for the answer.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from typing import cast
+
+import numpy as np
+
+from verify_rates._compare.answer.result import Arrived
+from verify_rates._compare.question.axes import Link
+from verify_rates._compare.question.entries import DELAY
+from verify_rates._compare.question.settings import BUFFER, COUNTS, Choice, Settings, batches_of
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.costs import Costs
+from verify_rates._compare.runs.lattice import Lattice
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._worker_weights import weights_of
+from verify_rates.solvers.method import Method
+from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers, Timing, timing
+from verify_rates.theory._timeline.asynchronous.work import asynchronous, work_of
+from verify_rates.theory._timeline.question import asked
+from verify_rates.theory._timeline.random_pace import RandomTimes
+from verify_rates.theory._timeline.stragglers import varies
+
+OLDEST = COUNTS[-1]  # a run keeps at most so many earlier models, unless the user asks for more
+UNEVEN = 1.1  # between the workers' shares of the updates; a smaller factor is not worth a word
+MOST_DESCENTS = 20_000  # steps towards the minimiser of the weighted objective
+EXACT = 0.005  # the relative error of its distance
+
+
+class AsynchronousCosts(Costs):
+    """``times`` has an entry for each worker.  Runs and their bits are those on ``link``."""
+
+    def __init__(
+        self,
+        method: Method,
+        network: Network,
+        complete: Callable[[Choice], Settings],
+        pieces: float,
+        times: RandomTimes,
+        link: Link,
+        has_tau: bool,
+    ) -> None:
+        super().__init__(method, network, complete, pieces)
+        self._times = times
+        self._link = link
+        self._has_tau = has_tau
+        self._workers: dict[tuple[Link, Choice], AsynchronousWorkers] = {}
+
+    def workers(self, settings: Settings) -> AsynchronousWorkers:
+        """Those that give a run with these settings its arrivals."""
+        workers = self._on(self._link, Choice(settings))
+        return workers if self._has_tau else workers._replace(tau=timing(workers).oldest)
+
+    def timing(self, link: Link, choice: Choice) -> Timing:
+        return timing(self._on(link, choice))
+
+    def _on(self, link: Link, choice: Choice) -> AsynchronousWorkers:
+        if (link, choice) not in self._workers:
+            if self.warm_up(choice).steps:
+                raise Unsupported(f"the asynchronous time line of {self._method.name}: it has a warm-up")
+            hyper, settings = self._hyper(choice), self._complete(choice)
+            times = self._times._replace(batches=self._times.batches * batches_of(choice))
+            tau = getattr(hyper, DELAY) if self._has_tau else OLDEST
+            network = self.network(link).sending(settings)
+            self._workers[link, choice] = asynchronous(self._method, hyper, times, int(choice[BUFFER]), tau, network)
+        return self._workers[link, choice]
+
+    def _round(self, choice: Choice) -> int:
+        return work_of(self._method, self._hyper(choice)).steps
+
+    def pace(self, link: Link, choice: Choice) -> float:
+        if (link, choice) not in self._paces:
+            try:
+                self._paces[link, choice] = self.timing(link, choice).pace / self._round(choice)
+            except UsageError as refusal:
+                self.refusal = self.refusal or refusal
+                self._paces[link, choice] = math.inf
+        return self._paces[link, choice]
+
+    def seconds(self, link: Link, choice: Choice, steps: float) -> float:
+        return self.timing(link, choice).seconds(steps / self._round(choice)) if math.isfinite(steps) else steps
+
+    def most_steps(self, link: Link, choice: Choice, seconds: float) -> float:
+        if math.isinf(self.pace(link, choice)):
+            return 0.0
+        return self.timing(link, choice).most_rounds(seconds) * self._round(choice)
+
+    def bits_per_step(self, choice: Choice) -> tuple[float, float]:
+        """The mean over the workers.  Each update, also a dropped one, is answered with what its worker has missed."""
+        given = self._first.sending(self._complete(choice)) | {"sampled": None}
+        costs = asked(self._method, self._hyper(choice), **given).costs
+        load, n = work_of(self._method, self._hyper(choice)).load, len(self._times.distribution)
+        updates = choice[BUFFER] / (1 - self.timing(self._link, choice).dropped)
+        each = self.pieces * updates / n / self._round(choice)
+        return each * costs.bits(load), each * costs.bits(load._replace(summands=max(1, n - 1)))
+
+
+def arrived(lattice: Lattice, choice: Choice, task: Task) -> Arrived:
+    """If the choice waits for all workers, the shares are those that the smallest buffer would give them."""
+    costs, link = cast(AsynchronousCosts, lattice.costs), lattice.link
+    found, workers = costs.timing(link, choice), costs.workers(choice)
+    weighed = workers.buffer if workers.buffer < workers.n else int(min(lattice.values[BUFFER]))
+    shares = costs.timing(link, choice | {BUFFER: weighed}).shares
+    times = workers.times.distribution
+    is_by_chance = varies(times) and len(set(times)) == 1
+    if is_by_chance or shares.max() < UNEVEN * shares.min():
+        shares = np.full(workers.n, 1 / workers.n)
+    return Arrived(
+        workers=workers.n,
+        buffer=workers.buffer,
+        tau=workers.tau,
+        mean_age=found.mean_age,
+        dropped=found.dropped,
+        shares=shares.tolist(),
+        buffer_of_shares=weighed,
+        shift=shift_by(shares, task) if np.ptp(shares) else 0.0,
+    )
+
+
+def shift_by(shares: np.ndarray, task: Task) -> float:
+    """The error at the minimiser of the objective with these weights, as a share of the first; NaN if it is unknown.
+
+    Nesterov's method finds it.  With strong convexity, a point lies within ``|gradient|/mu`` of it.
+    """
+    if task.measure != "distance" or not {"L", "mu"} <= task.values.keys():
+        return math.nan
+    L, mu, x_star = task.values["L"], task.values["mu"], np.asarray(task.problem.constants.x_star)
+    weights = shares * weights_of(task.problem)
+    momentum = (math.sqrt(L) - math.sqrt(mu)) / (math.sqrt(L) + math.sqrt(mu))
+    negligible = EXACT**2 * math.sqrt(task.target * task.values["D"])
+    x = ahead = x_star
+    for _ in range(MOST_DESCENTS):
+        gradient = weights @ task.problem.grads(ahead) / weights.sum()
+        distance = float(np.linalg.norm(ahead - x_star))
+        if np.linalg.norm(gradient) / mu <= max(EXACT * distance, negligible):
+            return distance**2 / task.values["D"]
+        x, before = ahead - gradient / L, x
+        ahead = x + momentum * (x - before)
+    return math.nan

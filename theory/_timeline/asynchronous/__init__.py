@@ -1,0 +1,1 @@
+"""The time line of workers that do not wait for each other."""

@@ -1,0 +1,152 @@
+"""What a worker does for one update of an asynchronous method, and what the server pays for it.
+
+A round of such a method has three parts.  A worker reads the model once, by ``stale``.  It computes gradients, and may
+compress.  Last, one ``mean`` takes the updates of a *buffer*, the K workers that have finished first.  ``work_of``
+follows the step without numbers, and refuses any other form.  For example, a worker that keeps a vector from round to
+round would have to compute in rounds in which it is still busy.
+
+``asynchronous`` gives these parts the seconds of every time line.  The mean of a buffer costs what a synchronous
+average among K workers costs.  So with K = n, a round takes exactly as long as a synchronous one.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import lru_cache
+from typing import NamedTuple
+
+from verify_rates.errors import Unsupported
+from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers.method import Method
+from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers
+from verify_rates.theory._timeline.question import Question, asked
+from verify_rates.theory._timeline.random_pace import RandomTimes
+from verify_rates.theory._timeline.tasks.events import EventWorld, Stream, Value, Workers
+from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.periods import period_steps, require_steady, words_used
+from verify_rates.theory._timeline.tasks.simulate import Cost
+
+SERVERS = "dedicated_servers"  # the one collective that needs nothing of the workers that are still computing
+ROUNDS = 3  # that are followed; the first one starts from values that all know
+REFUSED = {
+    "chance": "tosses a shared coin",
+    "delay": "also has a queue",
+    "uneven_grad": "has slow workers of its own",
+    "gossip": "gossips",
+}
+
+Moment = frozenset[tuple[str, int]]  # the words on which a vector depends, each with its round
+
+
+class Work(NamedTuple):
+    """One round: its steps, a worker's gradients and compressions, and what the worker then sends."""
+
+    steps: int
+    gradients: int
+    compressions: int
+    load: Load
+
+
+class _Task(NamedTuple):
+    word: str
+    after: Moment
+    load: Load | None
+
+
+@dataclass
+class _Reading(EventWorld):
+    """Lists the tasks of a round.  What comes from the server depends on no earlier task of a worker."""
+
+    round: int = 0
+    reads: int = 0
+    tasks: list[_Task] = field(default_factory=list)
+
+    def join(self, moments: Iterable[Moment]) -> Moment:
+        return frozenset().union(*moments)
+
+    def task(
+        self,
+        word: str,
+        stream: Stream,
+        ready: Moment,
+        load: Load | None = None,
+        copies: float = 1,
+        also: Sequence[Stream] = (),
+    ) -> Moment:
+        self.tasks.append(_Task(word, ready, load))
+        own = frozenset([(word, self.round)])
+        return own if load else ready | own
+
+    def stale(self, v: Value) -> Value:
+        self.reads += 1
+        return Value(self, (frozenset([("stale", self.round)]),))
+
+
+@lru_cache(maxsize=256)
+def work_of(method: Method, hyper: Hyper) -> Work:
+    """Unsupported unless a round is one read, the worker's own work, and one mean."""
+    for word in sorted(REFUSED.keys() & words_used(method, hyper)):
+        raise _refusal(method, f"it {REFUSED[word]}")
+    steps = period_steps(method, hyper)
+    world = _Reading(Workers(encodes=True))
+    s = world.start(method, hyper, frozenset())
+    for world.round in range(ROUNDS):
+        world.tasks, world.reads = [], 0
+        for t in range(world.round * steps, (world.round + 1) * steps):
+            s = method.state(*map(world.settle, method.step(s, world, hyper, t)))
+    require_steady(method, hyper, world.round * steps, steps)
+    if fault := _fault(world):
+        raise _refusal(method, fault)
+    *own, sent = world.tasks
+    assert sent.load is not None
+    gradients = sum(task.word == "grad" for task in own)
+    return Work(steps, gradients, len(own) - gradients, sent.load)
+
+
+def _fault(world: _Reading) -> str:
+    """Why the last round is not that of workers which do not wait; empty if it is."""
+    sent = [task.word for task in world.tasks if task.load]
+    if sent != ["mean"] or world.tasks[-1].word != "mean":
+        return "a round must end with one mean, and send nothing else"
+    if world.reads != 1:
+        return f"a round must read the model once, and it calls stale {world.reads} times"
+    if any(word == "mean" for task in world.tasks[:-1] for word, _ in task.after):
+        return "a worker uses the newest model, which it has not received; read the model by stale alone"
+    used = {source for task in world.tasks for source in task.after}
+    uses_earlier_work = any(word not in ("mean", "stale") and made < world.round for word, made in used)
+    if uses_earlier_work or sum(word == "stale" for word, _ in used) > 1:
+        return "a worker keeps a vector from one round for the next"
+    return ""
+
+
+def _refusal(method: Method, why: str) -> Unsupported:
+    return Unsupported(f"the asynchronous time line of {method.name}: {why}")
+
+
+def asynchronous(
+    method: Method, hyper: Hyper, times: RandomTimes, buffer: int, tau: int, network: Mapping[str, object]
+) -> AsynchronousWorkers:
+    """The method's workers.  ``times`` has an entry for each, and ``network`` the other arguments of a time line."""
+    n = len(times.distribution)
+    question = asked(method, hyper, **{**network, "compute": 1.0, "n": n, "sampled": None})
+    work = work_of(question.method, question.hyper)
+    average, alone = (_average(question, work.load, senders, n) for senders in (buffer, 1))
+    encoding = work.compressions * float(question.costs.encode)
+    return AsynchronousWorkers(times, work.gradients, encoding, buffer, tau, average, alone)
+
+
+def _average(question: Question, load: Load, senders: int, n: int) -> Cost:
+    """A worker must download all that it has missed since its last read.  On average, these are n - 1 updates."""
+    method, costs = question.method, question.costs
+    if costs.links or question.workers.parts:
+        raise _refusal(method, "it takes neither a table of links nor buckets")
+    if carried := question.carried:
+        if carried.name != SERVERS or set(dict(carried.options).values()) != {1}:
+            raise _refusal(method, f"its workers talk to one server; leave the collective out, or name {SERVERS} alone")
+        costs = replace(costs, exchange=replace(carried, n=senders))
+    if costs.bits(load) != costs.dense_bits:
+        if question.carried or load.dense or load.masked:
+            raise _refusal(method, "it takes whole vectors, or messages of compress without a collective")
+        load = load._replace(summands=max(1, n - 1))
+    return Cost(*map(float, replace(costs, replies=())("mean", ("link", 0), load)))
