@@ -75,6 +75,8 @@ def test_a_run_pays_for_its_steps_whatever_its_parameters_are_called(name):
     messages = messages_of(entry, get_problem(PROBLEM))
     if any("first steps" in remark or "vary in length" in remark for remark in own.remarks):
         return  # they have no steady pace; test_a_warm_up_is_paid_for and the test of a hard threshold time these
+    if entry.is_asynchronous:
+        return  # its first rounds are slower than its pace; test_compare_asynchronous.py times them
     hyper = entry.fixed | point.tuned_settings
     compressor = messages and messages.timed(2_000_000, hyper.pop("delta", 1))
     sending = {"n": 4, "compressor": compressor, "topology": "ring" if "gossip" in entry.words else None}

@@ -387,9 +387,8 @@ def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
         "encode has no effect: the method compresses nothing.": costs.encode > 0 and "compress" not in q.words,
         "latency, bandwidth and size have no effect: the method sends nothing.": not any(task.load for task in q.tasks),
         "no collective: the time of an average is the same, however many workers there are.": lacks_collective
-        and q.workers.senders == 1
-        and not has_number,
-        f"no collective, so an average is one transfer; {Hint.USUAL_RING}.": lacks_collective and has_number,
+        and q.workers.senders == 1,
+        f"an average is timed as one transfer; {Hint.USUAL_RING}.": lacks_collective and has_number,
         f"a round waits for all workers, so no model is stale; {Hint.FIRST_TO_FINISH}.": "stale" in q.words,
         "a gradient over all samples is assumed to last as long as any other.": "full_grad" in q.words,
         "an average is timed as if all workers take part, so the time is an upper bound.": any(

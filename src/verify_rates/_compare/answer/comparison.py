@@ -185,8 +185,8 @@ def without_traces(data: Data) -> Data:
 
 
 def _known(result: object) -> dict[str, object]:
-    """The fields of a dataclass as data.  Nothing is computed for them."""
-    return {name: as_data(value) for name, value in vars(result).items()}
+    """The fields of a dataclass as data.  Nothing is computed for them, and a synchronous study has no arrivals."""
+    return {name: as_data(value) for name, value in vars(result).items() if name != "arrivals" or value}
 
 
 def as_data(value: object) -> object:
