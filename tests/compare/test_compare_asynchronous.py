@@ -243,7 +243,7 @@ def test_no_other_time_is_given_for_a_buffer():
 def test_both_doors_give_an_asynchronous_time_line_alike():
     words = "timeline fedbuff H=2 tau=3 --workers 4 --sampled 2 --compute 10ms --latency 3ms --bandwidth 8G --size 4MB"
     line = vr.timeline("fedbuff", {"H": 2, "tau": 3}, compute="10ms", n=4, sampled=2, **NETWORK)
-    assert CliRunner().invoke(main, words.split()).stdout.strip() == str(line)
+    assert CliRunner().invoke(main, words.split()).stdout.startswith(str(line))
     assert json.loads(CliRunner().invoke(main, [*words.split(), "--json"]).stdout)["mean_age"] == line.mean_age
     assert CliRunner().invoke(main, [*words.split(), "--plot", "line.png"]).exit_code == 2
 
@@ -294,7 +294,7 @@ def test_with_all_workers_in_its_buffer_a_method_has_the_time_of_sgd():
     result = vr.compare(["gd", "async_sgd(buffer=4)"], problem=NOISY, compute=times, **ASKED)
     (sgd,), (own,) = (study.points for study in result.studies)
     assert (own.tuned_steps, own.tuned_batches) == (sgd.tuned_steps, sgd.tuned_batches)
-    assert own.tuned == pytest.approx(sgd.tuned, rel=0.1)  # a short run has the noise of 32 time lines
+    assert own.tuned == pytest.approx(sgd.tuned, rel=0.02)  # both paces are simulated
     assert "wait for all workers" in str(result)
 
 

@@ -96,5 +96,5 @@ def _label(study: Study, place: int) -> str:
     tuned = {name: point.tuned_settings[name] for name in (study.tuning.settings if study.tuning else ())}
     if study.tuning and len(study.tuning.batches) > 1:
         tuned["batches"] = point.tuned_batches
-    values = ", ".join(settings_in_words(tuned).split()).replace("=", " = ")
+    values = ", ".join(settings_in_words({name: value}) for name, value in tuned.items()).replace("=", " = ")
     return no_formula(f"{study.title}: {values}" if tuned else study.title)

@@ -147,8 +147,9 @@ def timing(workers: AsynchronousWorkers) -> Timing:
     paces = (ends[:, -1] - ends[:, first]) / (rounds - first)
     used = sum(np.bincount(line.workers.ravel(), minlength=workers.n) for line in lines)
     dropped = sum(line.dropped for line in lines)
+    are_rounds_alike = workers.buffer == workers.n  # then all of them serve to estimate the first ones
     return Timing(
-        ends=ends.mean(axis=0),
+        ends=paces.mean() * np.arange(rounds + 1) if are_rounds_alike else ends.mean(axis=0),
         pace=float(paces.mean()),
         error=float(paces.std(ddof=1) / math.sqrt(count)) if count > 1 else 0.0,
         mean_age=float(np.mean([line.ages.mean() for line in lines])),

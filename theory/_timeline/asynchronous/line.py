@@ -57,11 +57,11 @@ class AsynchronousTimeLine(Told):
             f"{self.method}: {self.seconds_per_step:.6g} s per step{error}, {self.seconds_per_round:.6g} s per round",
             f"rounds: each takes the first {self.buffer} of {self.workers} workers to finish, "
             "and these then read the new model.",
-            f"ages: {self.mean_age:.3g} rounds on average, and at most {self.oldest}.",
+            f"ages, in rounds: {self.mean_age:.3g} on average, and at most {self.oldest}.",
             f"dropped: {dropped} of the updates are older than tau = {self.tau}; they are sent, but not used.",
             f"shares: a worker gives {least if least == most else f'{least} to {most}'} of the updates that are used.",
-            f"charged: a round costs an average among its {self.buffer} workers, which holds the server's link for "
-            f"{self.link_seconds:.6g} s. A dropped update costs that of one worker.",
+            f"charged: a round costs a synchronous average of its updates, which holds the server's link for "
+            f"{self.link_seconds:.6g} s. A dropped update costs as much as a round with one update.",
             f"formula: {self.formula_reason}",
         ]
         return "\n".join(wrapped(line, later="  ") for line in lines)

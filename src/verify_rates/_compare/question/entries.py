@@ -115,7 +115,8 @@ class Entry:
 
     @property
     def tosses_coins(self) -> bool:
-        return any(map(draws, self.words))
+        """The ages of ``stale`` are no coins here, since they follow from the time line."""
+        return any(map(draws, self.words - {"stale"}))
 
     @property
     def is_asynchronous(self) -> bool:

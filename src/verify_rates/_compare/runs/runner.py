@@ -352,7 +352,8 @@ class Runner:
         draws_workers = not {"sampled", "topology"}.isdisjoint(self.options)
         if self.workers:
             draws_workers = self.workers(settings).is_random
-        return task.problem.stochastic or draws_entries or draws_workers or any(map(draws, self.words))
+        tosses_coins = any(map(draws, self.words - {"stale"} if self.workers else self.words))
+        return task.problem.stochastic or draws_entries or draws_workers or tosses_coins
 
     def term(self, settings: Settings) -> int:
         """The steps between two errors that count."""
