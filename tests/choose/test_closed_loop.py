@@ -1,6 +1,4 @@
-"""The closed loop: with a fixed choice it is the catalogue's method and time line;
-on a measured trace it beats every fixed choice.
-"""
+"""The closed loop: with a fixed choice it is the catalogue's method and time line, and it sees only the past."""
 
 from pathlib import Path
 
@@ -10,9 +8,10 @@ import pytest
 from verify_rates import simulate
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.theory._choose.closed_loop import compare, deco, fixed, run_loop
+from verify_rates.theory._choose.closed_loop import Course, Rule
 from verify_rates.theory._inputs.traces import Trace, markov, read_trace
 from verify_rates.theory._timeline.networks import along
+from verify_rates.theory.closed_loop import compare, deco, fixed, run_loop
 
 TRACE = Path(__file__).parents[1] / "data" / "networks" / "hsdpa_bus.csv"
 VARYING = markov(["10bit/s", "200bit/s"], "5s", 50, latency="2s")
@@ -68,6 +67,40 @@ def test_the_closed_loop_lies_between_synchronous_steps_and_the_best_fixed_choic
     found = compare(problem, trace, target=0.001 * F0, size=8 * trace.mean_bandwidth / 8, **given)
     loop = min(v for k, v in found.items() if k.startswith("closed loop"))
     assert min(found.values()) < loop < found["tau=0, delta=1"] / 5
+
+
+def course_on(trace, start, steps=60):
+    rule = Rule(1.0, lambda bits: min(1.0, bits / 400), 0.01, "phi_B", 32)
+    course = Course(rule.policy(every=1), trace, rule.compute, lambda delta: 400 * delta, start)
+    course.follow(steps)
+    return course
+
+
+@pytest.mark.parametrize("changes_at", [7.5, 12.25, 20.0, 31.75])
+def test_no_choice_depends_on_the_future_of_the_trace(changes_at):
+    """Transfers are under way when the two traces part, and their ends lie in the future."""
+    start, courses = 3.0, []
+    for bandwidth, latency in ((5.0, 9.0), (900.0, 0.1)):
+        trace = Trace((0, 5, changes_at), (200.0, 120.0, bandwidth), (2.5, 3.5, latency), 1000)
+        courses.append(course_on(trace, start))
+    one, other = (list(zip(course.tau, course.delta, strict=True)) for course in courses)
+    begun = 1 + int(np.searchsorted(courses[0].ready, changes_at - start, side="right"))
+    assert one[:begun] == other[:begun] and one != other
+
+
+def test_a_changing_delay_applies_each_message_once_and_only_after_its_arrival():
+    delays = np.random.default_rng(0).integers(0, 9, 300).tolist()
+    course = Course(lambda step, *_: (delays[step], 0.1), VARYING, 1.0, lambda delta: 400 * delta)
+    applied_in = np.arange(200) + course.delays(200)
+    for message, step in enumerate(applied_in):
+        assert step == next(t for t in range(message, 300) if t - delays[t] >= message)
+        assert course.ready[step] >= course.done[message]
+    assert np.bincount(applied_in)[:200].tolist() == np.diff([0, *course.applied[:200]]).tolist()
+
+
+def test_a_run_that_starts_in_an_outage_sends_the_least_share():
+    course = course_on(Trace((0, 10), (0.0, 400.0), (1.5, 1.5), 1000), start=2.0)
+    assert (course.tau[0], course.delta[0]) == (3, 0.01) and course.delta[-1] == pytest.approx(1)
 
 
 def test_bad_input_is_one_sentence(problem):

@@ -1,159 +1,173 @@
-"""Adapt staleness and compression to a varying network during a run, and compare this with fixed choices.
+"""DeCo-SGD's controller: it chooses the delay tau and the share delta anew while the network changes.
 
-The method is DD-EF-SGD with changing delta and tau, which a step function cannot express. Every step sends
-``C(e + g)``. Step t waits for all averages up to number ``t - tau`` and applies the new ones. With fixed delta and tau,
-it equals ``dd_ef_sgd`` timed by ``networks.along``.
+Let a step compute for T seconds, on a link with the bandwidth a and the latency b.  A message of S(delta) bits is
+*hidden*, so that no step waits for it, if
 
-With DeCo's rule every ten steps, a logistic regression with 4 workers takes 0.89 to 1.96 times as long as with the best
-of 25 fixed choices in hindsight.  That range covers ten cases, with traces of 5G, LTE, HSDPA and broadband, and one
-that switches between two levels.  Adapting wins if the bandwidth changes much and hiding all communication pays.  It
-loses if strong compression costs few steps: it sends all that it can hide, so a sudden slow period stalls it.
+    S(delta) <= a T    and    S(delta) <= a (tau T - b).
+
+DeCo's ``Rule`` takes the largest hidden share for tau = ceil(b/T) and for the next delay, and of these two pairs the
+one with the smaller objective phi(tau, delta).  We recall this rule, and have not read it in the paper.
+
+A *policy* chooses tau and delta before every step, from the link as measured so far.  Its ``Course`` is what then
+happens on a trace.  Step t computes, sends its message when the link is free, and waits for all messages up to number
+t - tau.  It applies those that no earlier step has applied.  So a shorter delay applies several at once, a longer one
+pauses the updates, and each is applied once.  With a fixed choice, these are the events of ``networks.along`` for
+``dd_ef_sgd``.  The length of a message does not depend on its content, so a course needs no gradients.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import math
+from array import array
+from collections import deque
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Any
 
 import numpy as np
 
-from verify_rates._support.plain import Plain
-from verify_rates.errors import UsageError
-from verify_rates.solvers._worker_weights import require_equal_workers
-from verify_rates.solvers.compressors import get_compressor
 from verify_rates.theory._choose.planner import OBJECTIVES
 from verify_rates.theory._inputs.traces import Trace
 
 Setting = tuple[int, float]  # tau, delta
 Policy = Callable[[int, float, float], Setting]  # (step, measured bandwidth in bit/s, measured latency in s) -> setting
 SMOOTHING = 0.5  # weight of the newest transfer in the measured bandwidth
+ROUNDING = 1e-9  # of a count of steps
 
 
 @dataclass(frozen=True)
-class LoopRun(Plain):
-    """The time, the gap f - f* and the setting after every step."""
+class Rule:
+    """DeCo's choice for a link.
 
-    seconds: np.ndarray  # (steps,) when the step's model was there
-    gap: np.ndarray  # (steps,)
-    tau: np.ndarray  # (steps,)
-    delta: np.ndarray  # (steps,)
-
-    def seconds_to(self, target: float) -> float:
-        """When f - f* was at most the target for the first time; infinity where it never was."""
-        reached = np.flatnonzero(self.gap <= target)
-        return float(self.seconds[reached[0]]) if len(reached) else float("inf")
-
-
-def fixed(tau: int, delta: float) -> Policy:
-    """The policy that never changes its setting."""
-    return lambda step, bandwidth, latency: (tau, delta)
-
-
-def deco(size: float, compute: float, every: int, objective: str = "additive", most: int = 32) -> Policy:
-    """Apply DeCo's rule periodically.  It takes the best objective among the settings that just hide the communication.
-
-    Parameters
+    Attributes
     ----------
-    size, compute : bytes of an uncompressed vector and seconds of one gradient.
-    every : steps between two plans.
-    objective : one of "phi_A", "phi_B" and "additive".
-    most : largest staleness.
+    compute : the seconds of a step that does not wait.
+    share_within : the largest share whose message has at most so many bits; 0 if there is none.
+    least_share : is sent if no message can be hidden.
+    objective : a key of ``OBJECTIVES``.
+    longest_delay : in steps.
+
+    >>> rule = Rule(0.2, lambda bits: min(1, bits / 4e8), 0.001, "phi_B", 32)
+    >>> rule.choice(bandwidth=1e9, latency=1.19), rule.choice(bandwidth=0, latency=1.19)
+    ((7, 0.5), (7, 0.001))
     """
-    if objective not in OBJECTIVES:
-        raise UsageError(f"the objective must be one of {', '.join(OBJECTIVES)}, not {objective!r}.")
-    if not (isinstance(every, int) and every >= 1 and size > 0 and compute > 0):
-        raise UsageError("a plan needs a positive size and compute time, and at least one step between two plans.")
-    factor, kept = OBJECTIVES[objective], [(0, 1.0)]
 
-    def choose(step: int, bandwidth: float, latency: float) -> Setting:
-        if step % every == 0:
-            rate = bandwidth / (8 * size)
-            hiding = [(tau, min(1.0, rate * compute, rate * (tau * compute - latency))) for tau in range(most + 1)]
-            kept[0] = min(
-                ((t, d) for t, d in hiding if d > 0),
-                key=lambda p: (factor(*p), p),
-                default=(most, min(1.0, rate * compute)),
-            )
-        return kept[0]
+    compute: float
+    share_within: Callable[[float], float]
+    least_share: float
+    objective: str
+    longest_delay: int
 
-    return choose
+    def choice(self, bandwidth: float, latency: float) -> Setting:
+        first = math.ceil(latency / self.compute - ROUNDING)
+        delays = [tau for tau in (first, first + 1) if tau <= self.longest_delay]
+        seconds = {tau: min(self.compute, tau * self.compute - latency) for tau in delays}
+        hidden = [(tau, delta) for tau in delays if (delta := self.share_within(bandwidth * seconds[tau])) > 0]
+        if hidden:
+            return min(hidden, key=lambda setting: (self._objective_at(setting), setting))
+        return min(first + 1, self.longest_delay), self.share_within(bandwidth * self.compute) or self.least_share
+
+    def _objective_at(self, setting: Setting) -> float:
+        try:
+            return OBJECTIVES[self.objective](*setting)
+        except ZeroDivisionError:  # a power underflows at a long delay
+            return math.inf
+
+    def policy(self, every: int) -> Policy:
+        """It chooses anew once in so many steps.  It remembers its choice, so it serves one course."""
+        latest = (0, 1.0)
+
+        def choose(step: int, bandwidth: float, latency: float) -> Setting:
+            nonlocal latest
+            if step % every == 0:
+                latest = self.choice(bandwidth, latency)
+            return latest
+
+        return choose
 
 
-def run_loop(
-    problem: Any, policy: Policy, trace: Trace, *, gamma: float, steps: int, compute: float, size: float
-) -> LoopRun:
-    """Run delayed, compressed gradient descent on a problem over a link that follows a trace.
+class _Meter:
+    """What the workers know of their link.
 
-    Parameters
+    At first that is its state at the start.  A transfer then shows its bandwidth once it has ended, and its latency
+    once it has arrived.
+    """
+
+    def __init__(self, trace: Trace, start: float) -> None:
+        self._bandwidth = float(trace.bandwidth_at(start))
+        self._latency = float(trace.latency_at(start))
+        self._bandwidths: deque[tuple[float, float]] = deque()  # each with the time from which it is known
+        self._latencies: deque[tuple[float, float]] = deque()
+
+    def note(self, bits: float, begins: float, ends: float, latency: float) -> None:
+        if ends > begins:
+            self._bandwidths.append((ends, bits / (ends - begins)))
+        self._latencies.append((ends + latency, latency))
+
+    def read(self, now: float) -> tuple[float, float]:
+        """The bandwidth and the latency."""
+        while self._bandwidths and self._bandwidths[0][0] <= now:
+            _, seen = self._bandwidths.popleft()
+            self._bandwidth += SMOOTHING * (seen - self._bandwidth)
+        while self._latencies and self._latencies[0][0] <= now:
+            _, self._latency = self._latencies.popleft()
+        return self._bandwidth, self._latency
+
+
+class Course:
+    """The steps of a policy from a moment of a trace on.  ``bits`` gives the length of a message by its share.
+
+    Attributes
     ----------
-    problem : with exact gradients; starts at 0.
-    policy : chooses tau and delta before every step, from the bandwidth and the latency of the transfers so far.
-    gamma, steps : step size and number of steps.
-    compute, size : seconds of a gradient; bytes of an uncompressed vector (top-k sends ``k = ceil(delta*d)`` entries,
-        and that share).
+    tau, delta : the choice of each step that was followed.
+    applied : the messages that are in the model after each step.
+    ready, done : the seconds until that model is there, and until the messages of all these steps have arrived.
 
-    Errors: UsageError for a problem with noise, and for bad numbers.
-
-    >>> from verify_rates.problems import get_problem
     >>> link = Trace((0,), (8.0,), (1.0,), 1)
-    >>> done = run_loop(get_problem("quadratic", n=2, d=4), fixed(1, 0.5), link, gamma=0.1, steps=3, compute=1, size=4)
-    >>> done.seconds.tolist()
-    [1.0, 4.0, 6.0]
+    >>> course = Course(lambda step, *_: (2 if step < 3 else 0, 0.5), link, 1.0, lambda delta: 32 * delta)
+    >>> course.delays(4).tolist(), course.ready.tolist()
+    ([2, 2, 1, 0], [1.0, 2.0, 4.0, 10.0])
     """
-    require_equal_workers(problem, "a closed loop")
-    if problem.stochastic:
-        raise UsageError("a closed loop is run with exact gradients; leave out sigma2 and batch.")
-    if not (steps >= 1 and gamma > 0 and compute >= 0 and size > 0):
-        raise UsageError("steps and gamma, and the size of a vector, must be positive, and compute at least 0.")
-    x, e = np.zeros(problem.d), np.zeros((problem.n, problem.d))
-    no_draws: list[np.random.Generator] = []
-    messages: list[np.ndarray] = []
-    arrived: list[float] = []
-    applied, clock, link = 0, 0.0, 0.0
-    bandwidth, latency = float(trace.bandwidth[0]) or trace.mean_bandwidth, float(trace.latency[0])
-    record = np.zeros((4, steps))
-    f_star = problem.constants.f_star[0]
-    for t in range(steps):
-        tau, delta = policy(t, bandwidth, latency)
-        kept = max(1, int(np.ceil(delta * problem.d - 1e-12)))
-        clock += compute
-        p = e + problem.grads(x)
-        sent = get_compressor(f"topk(k={kept})")(p, no_draws)
-        e = p - sent
-        messages.append(sent.mean(axis=0))
-        start, bits = max(clock, link), 8 * size * kept / problem.d
-        link = trace.transfer(start, bits)
-        arrived.append(link + trace.latency_at(link))
-        seen = bits / (link - start) if link > start else bandwidth
-        bandwidth, latency = (1 - SMOOTHING) * bandwidth + SMOOTHING * seen, trace.latency_at(link)
-        while applied <= t - tau:
-            clock = max(clock, arrived[applied])
-            x = x - gamma * messages[applied]
-            applied += 1
-        record[:, t] = clock, problem.value(x) - f_star, tau, delta
-    return LoopRun(*record)
 
+    def __init__(
+        self, policy: Policy, trace: Trace, compute: float, bits: Callable[[float], float], start: float = 0.0
+    ) -> None:
+        self._policy = policy
+        self._trace = trace
+        self._compute = compute
+        self._bits = bits
+        self._start = start
+        self._meter = _Meter(trace, start)
+        self._clock = self._link_is_free = self._last_arrival = start
+        self._under_way: deque[float] = deque()  # the arrivals of the messages that are not yet applied
+        self.tau, self.applied = array("q"), array("q")
+        self.delta, self.ready, self.done = array("d"), array("d"), array("d")
 
-def compare(
-    problem: Any,
-    trace: Trace,
-    *,
-    target: float,
-    gamma: float,
-    steps: int,
-    compute: float,
-    size: float,
-    every: int = 10,
-    taus: Sequence[int] = (0, 1, 2, 4, 8),
-    deltas: Sequence[float] = (1.0, 0.5, 0.25, 0.1, 0.05),
-) -> dict[str, float]:
-    """Seconds until f - f* is at most the target: every fixed choice,
-    and DeCo's rule in a closed loop under each objective.
+    def follow(self, steps: int) -> None:
+        """Go on until there are so many steps."""
+        for step in range(len(self.tau), steps):
+            tau, delta = self._policy(step, *self._meter.read(self._clock))
+            self._clock += self._compute
+            self._send(self._bits(delta))
+            while len(self._under_way) > tau:
+                self._clock = max(self._clock, self._under_way.popleft())
+            self.tau.append(tau)
+            self.delta.append(delta)
+            self.applied.append(step + 1 - len(self._under_way))
+            self.ready.append(self._clock - self._start)
+            self.done.append(self._last_arrival - self._start)
 
-    Keys are such as "tau=2, delta=0.5" and "closed loop, additive"; infinity where the steps do not reach the target.
-    """
-    given: dict[str, Any] = {"gamma": gamma, "steps": steps, "compute": compute, "size": size}
-    policies = {f"tau={tau}, delta={delta:g}": fixed(tau, delta) for tau in taus for delta in deltas}
-    policies |= {f"closed loop, {name}": deco(size, compute, every, name) for name in OBJECTIVES}
-    return {name: run_loop(problem, policy, trace, **given).seconds_to(target) for name, policy in policies.items()}
+    def _send(self, bits: float) -> None:
+        begins = max(self._clock, self._link_is_free)
+        ends = self._link_is_free = self._trace.transfer(begins, bits)
+        latency = self._trace.latency_at(ends)
+        self._meter.note(bits, begins, ends, latency)
+        self._under_way.append(ends + latency)
+        self._last_arrival = max(self._last_arrival, ends + latency)
+
+    def delays(self, steps: int) -> np.ndarray:
+        """After how many steps each of the first messages is applied.  ``simulate`` takes such a list."""
+        self.follow(steps)
+        while self.applied[-1] < steps:
+            self.follow(len(self.applied) + 1)
+        messages = np.arange(steps)
+        return np.searchsorted(np.array(self.applied), messages, side="right") - messages

@@ -134,6 +134,15 @@ class Trace(Plain):
         piece = next(i for i, sum_ in enumerate(self._carried[1:]) if sum_ >= bits - loose)
         return turns * self.period + self.times[piece] + (bits - self._carried[piece]) / self.bandwidth[piece]
 
+    def bandwidth_at(self, t: float) -> float:
+        """The bandwidth at time t."""
+        return self.bandwidth[self._piece(t)[1]]
+
+    @cached_property
+    def _rows(self) -> np.ndarray:
+        """(4, m + 1) the times, the bits carried by then, the bandwidths and the latencies; the period comes last."""
+        return np.array([(*self.times, self.period), self._carried, (*self.bandwidth, 0), (*self.latency, 0)], float)
+
     def latency_at(self, t: Any) -> Any:
         """The latency of what is sent at time t."""
         return self.latency[self._piece(t)[1]]

@@ -3,7 +3,7 @@
 No round need repeat there, so the steps are simulated.  ``_TraceWorld`` starts each gradient or transfer when its input
 is ready and its processor or link (its "stream") is free.  A transfer ends when the trace has carried its bits.
 ``along`` returns these events.  ``run_along`` follows the waits back from the last result, and splits the time into
-computing, transfers and latency.
+computing, transfers and latency.  ``seconds_along`` gives the seconds alone, for long runs from any start.
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple
+
+import numpy as np
 
 from verify_rates._support import views
 from verify_rates._support.later import later
@@ -23,6 +25,7 @@ from verify_rates.theory._timeline.delays import delays_in
 from verify_rates.theory._timeline.question import Costs, asked, takes
 from verify_rates.theory._timeline.tasks.events import Stream
 from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.on_trace import NO_BITS, Program, Work, seconds_of
 from verify_rates.theory._timeline.tasks.simulate import ClockWorld, Event
 
 with later():
@@ -104,6 +107,18 @@ def _played(method: str | Method, hyper: Any, trace: Trace, steps: int, **given:
         world.step = t
         s = found.state(*map(world.settle, found.step(s, world, h, t)))
     return world
+
+
+def seconds_along(program: Program, costs: Costs, trace: Trace, start: float, steps: int) -> np.ndarray:
+    """(steps + 1,) the seconds of the first 0, 1, 2, ... steps, for a run that begins at this time of the trace."""
+
+    def cost_of(work: Work) -> tuple[float, float, float]:
+        if work.load is None or work.load.local:
+            return NO_BITS, *costs(work.word, work.stream, work.load, work.copies)  # type: ignore[arg-type]
+        return work.copies * costs.bits(work.load), 0.0, 0.0
+
+    table = np.array([cost_of(work) for work in program.works], float).reshape(-1, 3)
+    return seconds_of(program, table, trace._rows, costs.blocking, float(start), steps)
 
 
 @dataclass(frozen=True)

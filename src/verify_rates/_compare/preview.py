@@ -62,7 +62,7 @@ def in_a_line(studies: Sequence[Study]) -> str:
 
 def _is_predicted_before_runs(subject: Subject) -> bool:
     plan = subject.plan
-    return not (plan.predict_only or subject.task.is_training) and plan.schedule == CONSTANT
+    return not (plan.predict_only or subject.task.is_training or subject.entry.control) and plan.schedule == CONSTANT
 
 
 def _tell_line(studies: Sequence[Study]) -> None:

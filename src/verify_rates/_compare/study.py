@@ -227,7 +227,7 @@ class Studying:
 
     def _with_runs(self, point: Point, lattice: Lattice, choice: Choice, tuned: Tuned) -> Point:
         arrival = tuned.arrival
-        low, high = (lattice.seconds(choice, steps) for steps in arrival.interval)
+        low, high = lattice.costs.interval(lattice.link, choice, arrival.interval)
         point = replace(point, tuned=_seconds(lattice, choice, tuned), tuned_low=low, tuned_high=high)
         point = replace(point, tuned_settings=without_batches(choice), tuned_batches=batches_of(choice))
         if not math.isfinite(point.tuned):

@@ -18,6 +18,7 @@ from functools import cached_property
 from typing import cast, get_type_hints
 
 from verify_rates._arguments import userfile
+from verify_rates._compare.question.control import HINDSIGHT, STEP, TITLES, Control, control_of
 from verify_rates._compare.question.settings import Setting, delay, local_steps, one_of
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.question.values import as_numbers, listed
@@ -27,7 +28,7 @@ from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._traced.clock import clock_of
 from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers._traits import draws
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import REGISTRY, Method, get_method
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.theory.claims import Claim, claims
 
@@ -50,6 +51,8 @@ class Entry:
     names_compressor : it was given for this method alone, and is part of its name.
     lists : the values among which further hyper-parameters are tuned.
     buffers : the buffer sizes that the user has given to an asynchronous method.
+    control : the rule that chooses its delay and its share on a trace.
+    is_in_hindsight : it is the tuned rival of such a rule.
     """
 
     method: Method
@@ -59,21 +62,31 @@ class Entry:
     names_compressor: bool = False
     lists: Mapping[str, tuple[float, ...]] = field(default_factory=dict)
     buffers: tuple[int, ...] = ()
+    control: Control | None = None
+    is_in_hindsight: bool = False
 
     @property
     def label(self) -> str:
         """As the user writes it."""
-        return f"{self.method.name}({self._given})" if self._given else self.method.name
+        name = self.control.name if self.control else self.method.name
+        return f"{name}({self._given})" if self._given else name
 
     @property
     def title(self) -> str:
         """With the method's usual name."""
-        name = self.method.title or self.method.name
+        name = HINDSIGHT if self.is_in_hindsight else self.method.title or self.method.name
+        name = TITLES[self.control.name] if self.control else name
         return f"{name} ({self._given})" if self._given else name
+
+    @property
+    def adapts(self) -> bool:
+        """Whether its delay and its share change during a run."""
+        return bool(self.control and self.control.adapts)
 
     @property
     def _given(self) -> str:
         given = [f"{name}={value:g}" for name, value in self.hyper.items()]
+        given += self.control.given if self.control else []
         for name, values in self.lists.items():
             each = ", ".join(f"{value:g}" for value in values)
             given.append(f"{name}=[{each}]")
@@ -183,6 +196,9 @@ def entries_of(
             raise UsageError(f"the claim {claim.id} gives no bound on the runs of a method; choose one that does.")
         if all(entry.method.name != claim.method for entry in methods):
             methods.append(entry_of(getattr(claim.method, "given", claim.method)))
+    named, methods = len(methods), _with_static_rivals(methods)
+    if named <= MOST_METHODS < len(methods):
+        raise UsageError(f"compare takes up to {MOST_METHODS} methods, and the static rivals of DeCo-SGD count too.")
     if not 1 <= len(methods) <= MOST_METHODS:
         raise UsageError(f"compare takes 1 to {MOST_METHODS} methods, such as local_sgd and gd, not {len(methods)}.")
     entries = [replace(entry, claims=tuple(c for c in claimed if c.method == entry.method.name)) for entry in methods]
@@ -205,6 +221,18 @@ def entries_of(
     return entries
 
 
+def _with_static_rivals(entries: list[Entry]) -> list[Entry]:
+    """A controller races its own choice for the mean of the trace, and the best choice in hindsight."""
+    entries = list(entries)
+    for entry in [entry for entry in entries if entry.adapts]:
+        assert entry.control is not None
+        static, tuned = replace(entry, control=entry.control.static), replace(entry, control=None)
+        in_hindsight = replace(tuned, is_in_hindsight=True)
+        entries = [in_hindsight if other == tuned else other for other in entries]
+        entries += [rival for rival in (static, in_hindsight) if rival not in entries]
+    return entries
+
+
 def _takes(entry: Entry, compressor: str | Compressor | None) -> bool:
     """A mask must be drawn at random, or it would never move."""
     is_random_mask = str(getattr(compressor, "name", compressor)).casefold().startswith("randk")
@@ -222,6 +250,9 @@ def entry_of(spec: MethodSpec) -> Entry:
         spec, unnamed, hyper = split_spec(spec, "method")
         if unnamed:
             raise UsageError(f"{unnamed[0]!r} of {spec} is not of the form key=value, as in 'local_sgd(H=8)'.")
+    if isinstance(spec, str) and spec in TITLES and spec not in REGISTRY:  # a user's method keeps its name
+        of_step = {name: value for name, value in hyper.items() if name == "compressor"}
+        return replace(entry_of((STEP, cast(Mapping[str, Given], of_step))), control=control_of(spec, hyper))
     method = get_method(spec)
     if "gamma" not in method.hyper._fields:
         raise UsageError(f"compare tunes the step size gamma, and {method.name} has none.")

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 
 from verify_rates._compare.question.axes import Axis, Link
 from verify_rates._compare.question.entries import Entry
+from verify_rates._compare.question.recording import Recording
 from verify_rates._compare.question.settings import BATCH_COUNTS
 from verify_rates._compare.question.values import as_numbers
 from verify_rates.errors import UsageError, whole
@@ -35,6 +36,7 @@ class Plan:
     overshoot : a run may rise above its first error.
     cores : those that the seeds of one run may use.
     random_times : the distribution of a batch's time, if it varies; or one for each worker.  The network has the means.
+    recording : the trace that the links follow, if there is one.
     """
 
     axes: tuple[Axis, ...]
@@ -53,6 +55,7 @@ class Plan:
     overshoot: bool = True
     cores: int = 1
     random_times: str | tuple[str | float, ...] = ""
+    recording: Recording | None = None
 
     @property
     def links(self) -> list[Link]:

@@ -90,6 +90,10 @@ class Costs:
         early = min(int(steps), self.early_steps(choice))
         return self._early_seconds(link, self._as_sent(choice), early) + (steps - early) * self.pace(link, choice)
 
+    def interval(self, link: Link, choice: Choice, steps: tuple[float, float]) -> tuple[float, float]:
+        """The seconds at the two ends of an interval of steps."""
+        return self.seconds(link, choice, steps[0]), self.seconds(link, choice, steps[1])
+
     def most_steps(self, link: Link, choice: Choice, seconds: float) -> float:
         """No more steps fit into these seconds."""
         early = self.early_steps(choice)

@@ -35,6 +35,7 @@ from verify_rates._compare.runs.asynchronous import AsynchronousCosts
 from verify_rates._compare.runs.costs import Costs
 from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.runner import Runner
+from verify_rates._compare.runs.trace_costs import TraceCosts
 from verify_rates._work.kept import Kept
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._accumulated import is_noisy
@@ -151,6 +152,8 @@ class Subject:
 
     def costs_with(self, complete: Callable[[Choice], Settings]) -> Costs:
         """The costs if the other hyper-parameters follow from a choice in this way."""
+        if self.plan.recording:
+            return TraceCosts(self.method_as_run, self._network, complete, self._pieces, self.plan.recording)
         return Costs(self.method_as_run, self._network, complete, self._pieces)
 
     @cached_property

@@ -52,6 +52,8 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--delta", help="Share of the entries sent, as 0.1 or 0.05:1:5 (default: each method's best).")
 @click.option("--compressor", help="As scaled_sign, rounded:8 or low_rank:2 (default: the method's own, or top-k).")
 @click.option("--network", "measured", multiple=True, metavar="FILE", help="A measured link, for what is not given.")
+@click.option("--trace", metavar="FILE", help="A bandwidth over time, which all links follow; deco_sgd adapts to it.")
+@click.option("--gaps", help="What long intervals of the trace are: hold (the default), zero (outages) or error.")
 @click.option(
     "--compute",
     type=Measured("slowest"),
@@ -127,9 +129,11 @@ def compare(
     skip_last_collection()
     load_all(files)
     given = {name: value for name, value in options.items() if value not in (None, ())}
-    given |= _rest_of_network(measured, given)
+    given |= _rest_of_network(measured, [*given, "bandwidth"] if "trace" in given else given)
     if bands and (not plot or not options["worst_case"] or options["predict_only"]):
         raise UsageError("--bands draws the worst case, so give it --plot, and no --no-worst-case or --predict-only.")
+    if bands and "trace" in given:
+        raise UsageError("--bands draws the worst case, which is for a constant network; leave it or --trace out.")
     if plot:
         figures.style(venue)  # refuses an unknown one before the work
     result = call.compare(list(methods), **given)

@@ -1,0 +1,70 @@
+"""The two contenders whose delay and share come from DeCo's rule, and not from tuning.
+
+Both take the steps of ``dd_ef_sgd``.  ``deco_sgd`` applies the rule again and again, to the link that it has measured.
+``deco_static`` applies it once, to the means of the whole trace.  No step function can change its delay and its
+compressor, so they are no methods of the catalogue.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from verify_rates._compare.question.values import as_number
+from verify_rates._support.later import later
+from verify_rates.errors import UsageError, found, nearest
+
+with later():
+    from verify_rates.theory._choose import planner
+
+STEP = "dd_ef_sgd"
+ADAPTIVE, STATIC = "deco_sgd", "deco_static"
+TITLES = {ADAPTIVE: "DeCo-SGD", STATIC: "DeCo's choice for the mean"}
+HINDSIGHT = "Best static choice in hindsight"
+
+
+class Control(NamedTuple):
+    """``every`` counts the steps between two choices, and ``objective`` names the function that the rule minimises."""
+
+    name: str
+    every: int = 10
+    objective: str = "phi_B"
+
+    @property
+    def adapts(self) -> bool:
+        return self.name == ADAPTIVE
+
+    @property
+    def given(self) -> list[str]:
+        """The options that differ from their defaults, as the user writes them."""
+        return [
+            f"{name}={getattr(self, name)}"
+            for name, usual in self._field_defaults.items()
+            if getattr(self, name) != usual
+        ]
+
+    @property
+    def static(self) -> Control:
+        """The same rule, applied once."""
+        return Control(STATIC, objective=self.objective)
+
+
+def control_of(name: str, options: Mapping[str, object]) -> Control:
+    """From the options of a contender, without its compressor.
+
+    >>> control_of("deco_sgd", {"every": "5"})
+    Control(name='deco_sgd', every=5, objective='phi_B')
+    """
+    control = Control(name)
+    known = ["every"] * control.adapts + ["objective", "compressor"]
+    for option in options:
+        if option in ("tau", "delta", "gamma"):
+            raise UsageError(f"{option} of {name} is chosen for you; leave it out, or fix the choices of {STEP}.")
+        if option not in known:
+            raise nearest(option, known, f"option of {name}")
+    every = as_number(options.get("every", control.every), "every")
+    if not (every >= 1 and every % 1 == 0):
+        raise UsageError(f"every counts the steps between two choices, from 1 on, and cannot be {every:g}.")
+    return Control(
+        name, int(every), found(options.get("objective", control.objective), planner.OBJECTIVES, "objective")
+    )

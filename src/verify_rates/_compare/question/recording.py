@@ -1,0 +1,125 @@
+"""A recorded trace as the network of a comparison.
+
+Every link between workers follows the trace, which starts again after its end.  A run may begin anywhere in it, so each
+is timed from several *starts*.  A *link* of the comparison has the trace's mean bandwidth and latency.  If the user
+names other values, the bandwidths are scaled to that mean, and that latency replaces those of the trace.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import math
+import os
+from collections.abc import Iterator
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from pathlib import Path
+
+from verify_rates._compare.question.axes import Link, Range
+from verify_rates._compare.words import duration, percent, value_in_words
+from verify_rates.errors import UsageError
+from verify_rates.theory._inputs.traces import Trace, read_trace
+
+STARTS = 16
+GOLDEN = (math.sqrt(5) - 1) / 2  # its multiples spread evenly, however few they are, and follow no period of a trace
+LONGEST = 1e8  # seconds; beyond three years, a float no longer resolves the microseconds of a transfer
+NO_GAPS = "no gaps"
+
+
+@dataclass(frozen=True, repr=False)
+class Recording:
+    """``name`` is how the answer calls the trace.  ``is_scaled`` and ``has_given_latency`` tell the user's changes."""
+
+    trace: Trace
+    name: str
+    is_scaled: bool
+    has_given_latency: bool
+    _on_links: dict[tuple[float, float], Trace] = field(default_factory=dict, compare=False)
+
+    def __repr__(self) -> str:
+        """It identifies the runs that are kept."""
+        return f"Recording({self._digest}, {self.has_given_latency})"
+
+    @cached_property
+    def _digest(self) -> str:
+        return hashlib.sha256(self.trace._rows.tobytes()).hexdigest()
+
+    @property
+    def starts(self) -> list[float]:
+        return [(number + 0.5) * GOLDEN % 1 * float(self.trace.period) for number in range(STARTS)]
+
+    @cached_property
+    def has_own_latency(self) -> bool:
+        return any(self.trace.latency) and not self.has_given_latency
+
+    def ranges(self, latency: Range | None, bandwidth: Range | None) -> tuple[Range | None, Range]:
+        """The user's latency and bandwidth, or else the means of the trace."""
+        return (
+            self.trace.mean_latency if self.has_own_latency else latency,
+            self.trace.mean_bandwidth if bandwidth is None else _plain(bandwidth),
+        )
+
+    def on(self, link: Link) -> Trace:
+        """The trace with the mean bandwidth and the latency of this link."""
+        key, trace = (link.latency, link.bandwidth), self.trace
+        if key not in self._on_links:
+            factor = link.bandwidth / trace.mean_bandwidth
+            self._on_links[key] = replace(
+                trace,
+                bandwidth=tuple(factor * rate for rate in trace.bandwidth),
+                latency=trace.latency if self.has_own_latency else (link.latency,) * len(trace.times),
+            )
+        return self._on_links[key]
+
+    @property
+    def in_words(self) -> str:
+        """As a part of the sentence on the network."""
+        mean = "is scaled to the mean bandwidth shown" if self.is_scaled else "has the mean bandwidth shown"
+        length = duration(float(self.trace.period))
+        return f"all links follow {self.name}, which {mean}, and starts again after {length}"
+
+    def remarks(self) -> Iterator[str]:
+        """What was made of the trace.  A warning reaches the short answer."""
+        trace, facts = self.trace, self.trace.summary()
+        yield (
+            f"A time is the mean over {STARTS} starts in the trace, "
+            "and its interval also reaches from the fastest start to the slowest"
+        )
+        if facts["zero_share"]:
+            share = percent(float(f"{facts['zero_share']:.2g}"))
+            yield f"Warning: the link is down {share} of the time; a transfer then waits, and nothing is lost"
+        if trace.note and not trace.note.startswith(NO_GAPS):
+            yield f"Warning: in the trace, {trace.note}"
+        if self.has_given_latency and any(trace.latency):
+            own = value_in_words("latency", trace.mean_latency)
+            yield f"Warning: the given latency replaces that of the trace, whose mean is {own}"
+        elif self.has_own_latency:
+            yield "The latency follows the trace too, and the tables have its mean"
+
+
+def _plain(bandwidth: Range) -> Range:
+    """A measured bandwidth may bring the rows of its file, which the trace replaces."""
+    return float(bandwidth) if isinstance(bandwidth, float) else bandwidth
+
+
+def recording_of(
+    given: str | Path | Trace | None, gaps: str | None, latency: Range | None, bandwidth: Range | None
+) -> Recording | None:
+    """None without a trace."""
+    is_file = isinstance(given, str | os.PathLike)
+    if gaps is not None and not is_file:
+        raise UsageError("gaps says how the file of a trace is read; give such a file, or leave it out.")
+    if given is None:
+        return None
+    if isinstance(given, Trace):
+        trace, name = given, "the given trace"
+    elif is_file:
+        trace, name = read_trace(given, gaps=gaps or "hold"), f"the trace {Path(given).name}"
+    else:
+        raise UsageError(f"trace is one file, or what read_trace returns, and not a {type(given).__name__}.")
+    if trace.period > LONGEST:
+        raise UsageError(
+            f"runs start all over a trace, and this one lasts {duration(float(trace.period))}; "
+            f"give one of at most {duration(LONGEST)}, or check the unit of its times."
+        )
+    return Recording(trace, name, is_scaled=bandwidth is not None, has_given_latency=latency is not None)
