@@ -248,6 +248,7 @@ RETIRED = {
     "solvers.sums": "steps Names",
     "theory.choose.guarantee": "bounds distances",
     "theory.choose.closed_loop": "loops LoopRun compare deco fixed run_loop",
+    "theory.closed_loop": "loops LoopRun compare deco fixed run_loop",
     "theory.clock": "steps LONGEST repeats",
     "solvers.engine.compiled": "engine CompiledWorld Inputs Outputs Parts",
     "theory.calculators.ab_training": "papers train",
