@@ -16,7 +16,7 @@ from verify_rates._pages.experiment.figure import figure_of
 from verify_rates._pages.experiment.gains import Raced, value_shown
 from verify_rates._pages.experiment.opening import in_order, is_on_language
 from verify_rates._pages.experiment.stored import Stored
-from verify_rates.theory.claims import claims
+from verify_rates.theory.claims import ORIGINS, OWN, claims, collect
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 EXPERIMENTS = {slug: module.EXPERIMENT for slug, module in paper_modules().items() if hasattr(module, "EXPERIMENT")}
@@ -98,6 +98,13 @@ def test_a_line_with_our_constants_is_not_called_the_papers_bound(slug):
     assert ("the paper's bound" in label_of(claim)) != is_ours
     assert ("**The dashed line** is our version" in page(slug)) == is_ours
     assert not (is_ours and "is the paper's bound" in page(slug))
+
+
+def test_the_formula_of_a_papers_order_is_called_our_reading():
+    for slug, module in paper_modules().items():
+        orders = [one for one in collect(module) if one.bound and one.unknown_constants]
+        is_from_paper = any(ORIGINS[one.provenance] != OWN for one in orders)
+        assert ("its conditions are our reading" in page(slug)) == is_from_paper
 
 
 def test_a_bound_with_the_papers_constants_is_called_the_papers():

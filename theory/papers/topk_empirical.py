@@ -58,7 +58,7 @@ EXPERIMENT = Experiment(
     races=(
         Race(
             "the small language model",
-            {"problem": "language(batch=32)", "loss": 2.06},
+            {"problem": "language(batch=32)", "loss": 2.14},
             BANDWIDTH,
             method=Contender("Top-k SGD", _TOP_K, {"encode": "20ms"}),
             baseline=_DENSE,
@@ -79,7 +79,7 @@ EXPERIMENT = Experiment(
     finding=(
         "The effect appears. Top-k needs about as many steps as dense SGD, so the price of a step decides: with the "
         "assumed selection it loses on the widest link, and wins on the others. On the narrowest link, most of its "
-        "gain survives the larger batches that we tried. Random-k needs more than three times as many steps, but with "
+        "gain survives the larger batches that we tried. Random-k needs about three times as many steps, but with "
         "a tuned step size it does reach the target."
     ),
     our_bound=Contender(

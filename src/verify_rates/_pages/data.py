@@ -271,15 +271,15 @@ def caption(data: Data, about: Sequence[Claim]) -> str:
     """What the figure shows, in a few sentences."""
     curve = data["curve"]
     told = (
-        "Each mark is one check: its measured value divided by its bound. A red mark refutes the claim."
-        " Values beyond the axis are drawn at its end."
+        "Each mark is one check: its measured value divided by its bound, or the inverse for a lower bound."
+        " A red mark refutes the claim. Values beyond the axis are drawn at its end."
     )
     if curve is None:
         return told
     if curve.get("says"):
         return f"Left: {prose(curve['says'])} Right: {told[0].lower()}{told[1:]}"
     kinds = list(dict.fromkeys(k for line in curve["lines"] for k in line["measured"]))
-    words = {"worst case": "exact worst case", "runs": f"mean of up to {SEEDS} runs"}
+    words = {"worst case": "exact worst case", "computed": "computed value", "runs": f"mean of up to {SEEDS} runs"}
     shown = " and ".join(words.get(k, k) for k in kinds)
     over = "the number of steps" if curve["over"] == "steps N" else prose(curve["over"])
     where = f" ({prose(curve['where'])})" if curve["where"] else ""

@@ -50,7 +50,8 @@ def index_page(
         overview(papers, folder),
         "## All papers",
         f"The claims on these {len(papers)} pages have the following verdicts: {counts(every, results)}. "
-        "A verdict covers the parameter values that its claim lists. "
+        "Many of these claims are derived or recalled by us, and each page says which. So a verdict need not be about "
+        "the paper's text. It covers the parameter values that its claim lists. "
         "[Published statements that are false](#published-statements-that-are-false) and "
         "[their repairs](#repaired-statements) follow below." + "".join(f" {line}" for line in beside),
         _rows(papers, distributed, about, results, folder),
@@ -115,7 +116,7 @@ def _rows(
     results: Results,
     folder: str,
 ) -> str:
-    lines = ["| paper | methods | verdicts on its claims |", "| --- | --- | --- |"]
+    lines = ["| paper | methods | verdicts on the claims of its page |", "| --- | --- | --- |"]
     for slug in slugs:
         paper = papers[slug].PAPER
         named = ", ".join(f"`{m}`" for m in paper_methods(slug, about[slug]))

@@ -27,6 +27,10 @@ from verify_rates.theory.claims import ORIGINS, OWN, Claim, Optimiser, Paper, co
 Results = Mapping[str, Result]
 
 _FROM = {"paper (secondary)": "paper, at second hand"}
+_ORDERS = (
+    "A bound with an unknown constant states only an order. Its formula and its conditions are our reading, and need "
+    "not stand like this in its source."
+)
 
 
 def paper_page(slug: str, module: Any, results: Results, suite: str, picture: str | None) -> str:
@@ -306,7 +310,8 @@ def _bounds(about: Sequence[Claim]) -> str:
     if not stated:
         return ""
     meanings = [f"${tex}$ {prose(meaning)}" for tex, meaning in words.letters_used(stated)]
-    return "\n\n".join(["## Bounds", *map(_bound, stated), f"Notation: {'; '.join(meanings)}."])
+    orders = [_ORDERS] if any(c.unknown_constants and ORIGINS[c.provenance] != OWN for c in stated) else []
+    return "\n\n".join(["## Bounds", *orders, *map(_bound, stated), f"Notation: {'; '.join(meanings)}."])
 
 
 def _checks(about: Sequence[Claim], results: Results) -> str:
