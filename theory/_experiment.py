@@ -78,6 +78,7 @@ class Race:
     others : further methods for the figure.
     batches : the numbers of batches among which the best is chosen; by default those of ``compare``.
     why_one_batch : a sentence, if no other batch is tried.
+    rivals : further methods over which the page states a gain.
     """
 
     task: str
@@ -89,11 +90,12 @@ class Race:
     others: tuple[Contender, ...] = ()
     batches: tuple[int, ...] = ()
     why_one_batch: str = ""
+    rivals: tuple[Contender, ...] = ()
 
     @property
     def contenders(self) -> list[Contender]:
         """Each one once, and the paper's method first."""
-        named = [one for one in (self.method, self.baseline, self.switched_off, *self.others) if one]
+        named = [one for one in (self.method, self.baseline, self.switched_off, *self.rivals, *self.others) if one]
         return [one for place, one in enumerate(named) if one not in named[:place]]
 
 

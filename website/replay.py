@@ -79,7 +79,10 @@ def faults_of_witnesses(false: Sequence[str | Claim]) -> Iterator[str]:
 
 
 def faults_of_runs(asked: Asked, stored: Comparison) -> Iterator[str]:
-    """A time that never arrived has no choice to run."""
+    """A time that never arrived has no choice to run.  Nor has a controller, so a race on a trace is tuned again."""
+    if "trace" in asked:
+        yield from faults_of_tuning(asked, stored)
+        return
     for subject, study in zip(_subjects(_to_stored_loss(asked, stored)), stored.studies, strict=True):
         (axis,) = subject.plan.axes
         points = zip(axis.links, study.points, strict=True)

@@ -160,7 +160,7 @@ def test_decos_choices_just_hide_their_messages():
         line = vr.timeline("dd_ef_sgd", {"tau": tau}, size="50MB", n=4, compressor=f"topk:{100 * share}%", **network)
         return line.seconds_per_step
 
-    for race in EXPERIMENTS["deco"].races:
+    for race in (race for race in EXPERIMENTS["deco"].races if "trace" not in race.asked):
         for value, measured in zip(race.varied.values, Raced(race, Stored("deco")).times(race.method), strict=True):
             call, chosen = at_given_batch(race, race.method, value), measured.point.tuned_settings
             tau, share = chosen["tau"], chosen["delta"]

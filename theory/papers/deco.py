@@ -41,8 +41,8 @@ PAPER = Paper(
         {"tau": 2},
         compressor="topk:10%",
         chosen=("tau", "compressor"),
-        differs="DeCo chooses the staleness and the compression anew as the network changes, and a run of ours "
-        "keeps them.",
+        differs="DeCo chooses the staleness and the compression anew as the network changes, and this step keeps "
+        "them. On a recorded trace, compare runs that controller as deco_sgd.",
         bounded=Bounded(theorem="dd_ef_sgd.nonconvex"),
     ),
 )
@@ -52,10 +52,27 @@ SUMMARY = (
 )
 _BY_CLASS = "logistic(data=digits_squares, lam=0.0002, batch=8, shards=label)"
 _SGD = Contender("SGD", "gd")
+_TRACES = {"fixed broadband": "fcc_broadband.csv", "3G on a bus": "hsdpa_bus.csv"}  # all that the repository has
+
+
+def _along(name: str) -> Race:
+    """The regression on a recorded trace, whose mean is that of its race on constant networks."""
+    trace = f"tests/data/networks/{_TRACES[name]}"
+    return Race(
+        f"the regression along a trace of {name}",
+        {"problem": _BY_CLASS, "compute": "200ms", "trace": trace, "bandwidth": "500Mbit/s"},
+        Varied("latency", ("200ms", "1s"), at="1s"),
+        method=Contender("DeCo-SGD", "deco_sgd"),
+        baseline=_SGD,
+        switched_off=Contender("its choice for the mean", "deco_static"),
+        rivals=(Contender("the best static choice in hindsight", "dd_ef_sgd"),),
+    )
+
+
 EXPERIMENT = Experiment(
     headline="Fitting the delay and the compression to the network makes training up to 5.07 times faster than "
     "distributed SGD, and 1.37 times faster than a static choice of them.",
-    needs="a high latency and little bandwidth",
+    needs="a high latency, and a low bandwidth that varies",
     races=(
         Race(
             "a logistic regression with unlike workers",
@@ -77,12 +94,17 @@ EXPERIMENT = Experiment(
             switched_off=Contender("a static choice", "dd_ef_sgd(tau=2, compressor=topk:4.7%)"),
             batches=(1, 2, 4, 8),
         ),
+        *map(_along, _TRACES),
     ),
-    setting="Four workers need 200 ms for a batch. On each network, DeCo-SGD sends the largest share that the link "
+    setting="Four workers need 200 ms for a batch. On a constant network, DeCo-SGD sends the largest share that the link "
     "carries during one step, and takes the least delay that hides the message. This is its rule as we recall it, "
     "with the indices and the download paid for. It keeps that choice when it gets a larger batch. The static choice "
-    "is the one for 200 ms and 500 Mbit/s. The paper's network changes during a run, and ours only between runs.",
-    hindsight="In a first run, two shares had been rounded up, so that their messages did not fit into a step. We "
+    "is the one for 200 ms and 500 Mbit/s. The paper's network changes during a run, so the regression also runs "
+    "along both recorded traces that the repository has, from the FCC and from Riiser et al. (MMSys 2013). Each is "
+    "scaled to a mean of 500 Mbit/s. There the controller chooses anew every ten steps, from its finished transfers, "
+    "and minimises the factor of deco.3. The intervals include 16 starts in the trace. We fixed all this before the "
+    "first run on a trace with this task. We have read the paper's abstracts, and only recall its rule.",
+    hindsight="In a first run on constant networks, two shares had been rounded up, so that their messages did not fit into a step. We "
     "rounded them down, which is one entry less.",
     finding="The gain over SGD appears on both tasks, and a smaller one stays when SGD gets its best batch. On the "
     "regression, the rule does as well as tuning by runs, and it beats the static choice once the latency grows. On "

@@ -74,9 +74,8 @@ class Recording:
     @property
     def in_words(self) -> str:
         """As a part of the sentence on the network."""
-        mean = "is scaled to the mean bandwidth shown" if self.is_scaled else "has the mean bandwidth shown"
-        length = duration(float(self.trace.period))
-        return f"all links follow {self.name}, which {mean}, and starts again after {length}"
+        mean = "scaled to the bandwidth shown, on average" if self.is_scaled else "the bandwidth shown is its mean"
+        return f"links that follow {self.name} ({mean}; it starts again after {duration(float(self.trace.period))})"
 
     def remarks(self) -> Iterator[str]:
         """What was made of the trace.  A warning reaches the short answer."""

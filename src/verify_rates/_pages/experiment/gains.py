@@ -123,6 +123,10 @@ class Raced:
     def own_idea(self) -> Gain | None:
         return self._over(self.race.switched_off) if self.race.switched_off else None
 
+    @property
+    def over_rivals(self) -> list[Gain]:
+        return [self._over(rival) for rival in self.race.rivals]
+
     def _over(self, rival: Contender) -> Gain:
         return Gain(*(self._at_given_batch(one, self.race.varied.at) for one in (self.race.method, rival)))
 
@@ -138,7 +142,8 @@ class Raced:
 
     def _time(self, call: Asked, contender: Contender, value: Value) -> Time:
         comparison, name = self.stored.comparison(call), self.race.varied.name
-        studies = dict(zip(cast(Sequence[str], call["methods"]), comparison.studies, strict=True))
+        named = cast(Sequence[str], call["methods"])  # the rivals that a controller brings come after them
+        studies = dict(zip(named, comparison.studies[: len(named)], strict=True))
         study = studies[method_at(self.race, contender, value)]
         if name == comparison.axis:
             point = min(study.points, key=lambda one: abs(one.value - READERS[name](value, name)))

@@ -74,6 +74,7 @@ def _answers(raced: Raced) -> str:
         remarks = list(_on_batches(gain, raced.batches))
     if gain := raced.own_idea:
         rows.append(_row(f"itself with its idea switched off ({gain.rival.title})", gain))
+    rows += [_row(gain.rival.title, gain) for gain in raced.over_rivals]
     head = f"On {race.task}, when {condition(race)}:"
     table = _table([f"{race.method.title} against", "gain", "its time", "the rival's"], rows)
     return "\n\n".join(filter(None, [prose(head), table, prose(" ".join(remarks))]))
