@@ -30,9 +30,13 @@ def without_theory(studies: Sequence[Study]) -> Iterator[str]:
         yield f"No prediction or bound covers {in_a_row(titles)}, since {whose} arrivals are not uniform draws"
 
 
-def _on_rounds(title: str, arrivals: Sequence[Arrived]) -> str:
-    if all(one.buffer == one.workers for one in arrivals):
+def _on_rounds(title: str, chosen: Sequence[Arrived]) -> str:
+    arrivals = [one for one in chosen if one.buffer < one.workers]
+    if not arrivals:
         return f"The chosen runs of {title} wait for all workers, so they are synchronous"
+    opening = f"A round of {title}"
+    if len(arrivals) < len(chosen):
+        opening = f"Some chosen runs of {title} wait for all workers. In the others, a round"
     buffers, workers, taus = (
         span([getattr(one, name) for one in arrivals], short) for name in ("buffer", "workers", "tau")
     )
@@ -40,8 +44,8 @@ def _on_rounds(title: str, arrivals: Sequence[Arrived]) -> str:
     most = max(one.dropped for one in arrivals)
     dropped = f"{span([one.dropped for one in arrivals], _percent)} are" if most else "next to none is"
     return (
-        f"A round of {title} takes the first {buffers} of {workers} updates, which are {ages} rounds old on average. "
-        f"One older than tau = {taus} is paid for and dropped; {dropped}"
+        f"{opening} takes the first {buffers} of {workers} updates, and their mean age is {ages}. "
+        f"An update older than tau = {taus} rounds is paid for and dropped; {dropped}"
     )
 
 
