@@ -36,6 +36,11 @@ def count(work: int) -> None:
     _done.work += work
 
 
+def done() -> int:
+    """The work of this thread so far."""
+    return _done.work
+
+
 @contextmanager
 def uncounted() -> Iterator[None]:
     """For work that only the first search of a process does."""

@@ -1,14 +1,19 @@
 """The time of a search, and the stages in which it ran out.
 
 Time is counted work, so the theorem does not depend on the speed of the machine.
+
+A theorem is made *wider* by more letters, and *sharper* by a longer step or a lower floor.  Neither may starve the
+other.  So a widening gets the time that was left before any sharpening (``for_letters``), and one that fails is not
+charged (``unless_in_vain``).  Both have a reserve, even if all time is spent.
 """
 
 from __future__ import annotations
 
 import copy
 import enum
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from typing import TypeVar
 
 from verify_rates._support.progress import doing
 from verify_rates.theory._formulas import work
@@ -16,6 +21,7 @@ from verify_rates.theory._formulas.field import time_limit
 
 GAVE_UP = "gave up after"
 RESERVE = 0.25  # of the whole time
+Result = TypeVar("Result")
 
 
 class Stage(enum.StrEnum):
@@ -41,6 +47,7 @@ class Clock:
         self.cut_short: list[Stage] = []
         self._stage = Stage.PARAMETERS
         self._whole = self
+        self._before_sharpening = 0.0  # the seconds that were left then
         self.start()
 
     def start(self) -> None:
@@ -65,11 +72,30 @@ class Clock:
         part.start()
         return part
 
-    def with_reserve(self) -> Clock:
-        """For a stage that gets some time even if the earlier ones have left none."""
+    def with_reserve(self, seconds: float = 0.0) -> Clock:
+        """For a stage that gets some time even if the earlier ones have left none, and at least these seconds."""
         own = copy.copy(self)
-        own._budget = work.Budget(max(self.left, RESERVE * self._whole.seconds))
+        granted = max(self.left, RESERVE * self._whole.seconds, seconds)
+        own.seconds = max(self.seconds, granted)
+        own._budget = work.Budget(granted)
         return own
+
+    def for_sharpening(self) -> Clock:
+        """What it spends is not missing when a further letter is sought."""
+        self._whole._before_sharpening = self._whole.left
+        return self.with_reserve()
+
+    def for_letters(self) -> Clock:
+        """For a stage that adds a letter to a theorem that has been sharpened."""
+        return self.with_reserve(self._whole._before_sharpening)
+
+    def unless_in_vain(self, attempt: Callable[[], Result | None]) -> Result | None:
+        """The result of an attempt.  If it has none, its time is given back."""
+        before = work.done()
+        result = attempt()
+        if result is None:
+            work.count(before - work.done())
+        return result
 
     def share_of_rest(self, share: float) -> Clock:
         """For a part that gets this share of the time that is left."""

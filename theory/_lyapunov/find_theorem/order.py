@@ -2,7 +2,7 @@
 
 1. A theorem for every H, if the method has local steps.  Otherwise, or if none is found, one at the given H.
 2. In either, as many numbers as possible become letters (``widest.py``); tau is one of them.
-3. The floor gets a lower order (``lower_floor.py``), and the limit becomes a minimum of several (``sharper.py``).
+3. Only then the floor gets a lower order (``lower_floor.py``), and the limit becomes a minimum (``sharper.py``).
 4. If H or tau has stayed a number, the same theorem at other values of it.
 5. A server step becomes a letter (``server_step.py``).
 6. Then come the full progress of a linear rate, and a better constant in the limit (``constants.py``).
@@ -18,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
@@ -117,23 +118,16 @@ def _best(sketch: Sketch, clock: Clock) -> Found:
     return found._replace(kept={"H": why, **found.kept})
 
 
-def _sharpened(finding: Finding, clock: Clock) -> Finding:
-    return sharper(lowered(finding, clock), clock) if finding.certificate else finding
-
-
 def _improved(attempts: Attempts, clock: Clock, share: float = 1.0) -> Found:
-    """The first theorem must come within this share of the time.  The rest makes it sharper and wider."""
+    """The first theorem must come within this share of the time.  It is made as wide as it can be, and then sharper."""
     first = clock.part(share)
-    finding = attempts.best(first, clock)
-    if not finding.certificate or "tau" in attempts.kept(finding):  # every tau matters more than a sharper bound
-        finding = attempts.wider(finding, clock if finding.certificate else first) or finding
-        best = _sharpened(finding, clock.with_reserve())
-    else:
-        best = _sharpened(finding, clock)
-        if wider := attempts.wider(finding, clock):
-            finding, best = wider, _sharpened(wider, clock)
-    if not best.certificate:
-        return Found(best, {}, attempts.kept(best))
+    narrow = attempts.best(first, clock)
+    wider = partial(attempts.wider, narrow, clock if narrow.certificate else first)
+    finding = clock.unless_in_vain(wider) or narrow
+    if not finding.certificate:
+        return Found(finding, {}, attempts.kept(finding))
+    sharpening = clock.for_sharpening()
+    best = sharper(lowered(finding, sharpening), sharpening)
     name = integer_of(attempts.first.question)
     is_number = name and name not in finding.sketch.values and attempts.first.question.setting.summed is None
     several = dict(sorted(at_several(finding, name, clock))) if name and is_number else {}

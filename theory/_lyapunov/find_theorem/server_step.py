@@ -78,7 +78,7 @@ def with_server_step(theorems: Sequence[Finding], clock: Clock) -> tuple[Sequenc
     step = next(_server_steps(theorems[0].sketch), None)
     if step is None:
         return theorems, {}
-    clock = clock.during(Stage.SERVER_STEP).with_reserve()
+    clock = clock.during(Stage.SERVER_STEP).for_letters()
     if len(theorems[0].sketch.own) >= MAX_OWN or clock.stops():
         return theorems, {step.name: TOO_MANY}
     try:

@@ -3,15 +3,15 @@
 First comes the plain theorem, which keeps all numbers but gamma, L, mu, the noise and n.  It is cheap, and no later
 failure takes it away.  If it fails, a crude one stands in (``last_resort.py``).
 
-Then come sketches with ever fewer parameters, until one has a theorem.  The time that is left
-widens that again: by a conjecture that had failed, now with a limit for each memory (``storages.py``) or for shorter
-steps, or by one more parameter.
+Then come sketches with ever fewer parameters, until one has a theorem.  That is widened again before anything is
+sharpened: by a conjecture that had failed, now with a limit for each memory (``storages.py``) or for shorter steps, or
+by one more parameter.  Shorter steps are tried even if the other proofs have used up the time.
 
 For example, the conjecture ``gamma <= delta/tau`` may have no proof.  A theorem in delta at tau = 2 follows, and then
 perhaps one in both letters for ``gamma <= delta^2/tau``.
 
 A *sketch* is one choice of the parameters.  ``Attempts.best`` goes through these until one has a theorem,
-and ``Attempts.wider`` uses the time that is left.  ``Attempts.kept`` says why each other number has kept its value.
+and ``Attempts.wider`` widens it.  ``Attempts.kept`` says why each other number has kept its value.
 """
 
 from __future__ import annotations
@@ -50,6 +50,7 @@ MOST_AT_FIRST = 2  # parameters besides the step size, mu and n; each further on
 SHARE_OF_SKETCH = 0.8  # of the time that is left
 SHARE_OF_PLAIN = 0.3  # of the time, for the first try at the plain theorem
 SHARE_IN_RESERVE = 0.6  # once less of the time is left, a theorem with one parameter is sought before all others
+SHARE_OF_SHORTER = 0.6  # of the time that is left, for each law with shorter steps
 FOR_FEWER = "no theorem was found for every number of workers"
 _log = logging.getLogger(__name__)
 
@@ -86,6 +87,17 @@ def _from_storages(guess: Finding, clock: Clock) -> Finding | None:
         _log.debug("no storages: %r", why)
         return None
     return finding if finding.certificate else None
+
+
+def _for_shorter_steps(guess: Finding, clock: Clock) -> Finding | None:
+    """The last way to these letters, and the easiest proof.  So each law has a reserve, whatever others have spent."""
+    for law in _shorter(guess.law):
+        own = clock.share_of_rest(SHARE_OF_SHORTER).with_reserve()
+        with suppress(NoProof, OutOfTime, Unsupported):
+            shorter = decided(with_floor(guess.sketch, law, own), own, 1)
+            if shorter.certificate:
+                return shorter
+    return None
 
 
 @dataclass
@@ -207,13 +219,9 @@ class Attempts:
         conjecture = self.conjecture_beyond(finding) if finding.certificate else finding
         if conjecture:
             is_untried = len(conjecture.sketch.own) > 1 and not stores_noise(conjecture)
-            if is_untried and (stored := _from_storages(conjecture, clock)):
-                return stored
-            for law in _shorter(conjecture.law):
-                with suppress(NoProof, OutOfTime, Unsupported):
-                    shorter = decided(with_floor(conjecture.sketch, law, clock), clock)
-                    if shorter.certificate:
-                        return shorter
+            stored = _from_storages(conjecture, clock) if is_untried else None
+            if theorem := stored or _for_shorter_steps(conjecture, clock):
+                return theorem
         if finding.certificate and self._proved and TOO_MANY in finding.sketch.kept.values():
             for failed in (sketch for sketch in self.tried if len(sketch.own) > len(finding.sketch.own)):
                 self._viability.reject(failed, self.reasons.get(failed.own[-1].name, self.last_failure))
