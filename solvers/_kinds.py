@@ -257,6 +257,11 @@ def instead_of_repeating(method: Method, hyper: Hyper, rounds: int) -> str:
     if clock.drifts and _has_rounds_of_H(method, hyper):
         reason = "a number in it changes in every round, as a schedule or a bias correction does"
         return reason + _switch_that_repeats(method, hyper)
+    if rounds % clock.period and not clock.drifts and "chance" in every_word(method, hyper):
+        return (
+            f"a shared coin cannot be combined with a test of t that repeats every {clock.period} steps, since with "
+            "a coin a round is one step; let the coin alone decide when a round ends, or ask simulate"
+        )
     if clock.drifts or not clock.turns or rounds % clock.period:
         return "if it repeats after H steps, write rounds=lambda h: h.H in @vr.method"
     advice = "it compares t with a number, so early rounds differ from later ones; worst-case and simulate take that"

@@ -8,6 +8,9 @@ steps also has a *storage*: a second function, which carries the descent from ea
 
 from __future__ import annotations
 
+import itertools
+from collections import defaultdict
+from collections.abc import Mapping
 from fractions import Fraction
 
 from verify_rates.proofs_check._checker.formats import FORMAT
@@ -27,6 +30,8 @@ from verify_rates.proofs_check.checker import seal
 from verify_rates.theory._lyapunov.long.long_program import LongProof
 from verify_rates.theory._lyapunov.proof.rate_program import Proof
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory._symbolic.interpreters.sample import IDENTITIES
+from verify_rates.theory._symbolic.scripts.random_round import Name
 
 
 def written_rate(proof: Proof, constant: str, offset: str, floor: str) -> Data:
@@ -34,7 +39,7 @@ def written_rate(proof: Proof, constant: str, offset: str, floor: str) -> Data:
     scripted = proof.program.round
     shape = proof.program.shape
     count = len(shape.factors)
-    above, *others = (_multipliers(_as_relations(by_name, scripted.setting)) for by_name in proof.multipliers)
+    above, *others = (_multipliers(_as_relations(by_name, scripted.setting)) for by_name in _named(proof))
     certificate = {
         "format": FORMAT,
         **_stated(scripted),
@@ -53,6 +58,30 @@ def written_rate(proof: Proof, constant: str, offset: str, floor: str) -> Data:
     _require_size(certificate)
     certificate["sha256"] = seal(certificate)
     return certificate
+
+
+def _named(proof: Proof) -> list[dict[Name, Fraction]]:
+    """The multipliers of each inequality, for the checker's calls."""
+    if isinstance(proof, LongProof):
+        return proof.multipliers
+    pairs = zip(proof.multipliers, proof.program.inequalities, strict=True)
+    return [_of_plain_samples(by_name, inequality.world.centred_calls) for by_name, inequality in pairs]
+
+
+def _of_plain_samples(
+    by_name: Mapping[Name, Fraction], centred: Mapping[int, Mapping[int, Fraction]]
+) -> dict[Name, Fraction]:
+    """The identities of a sample are bilinear in their two calls, so a combination of calls can be multiplied out."""
+    plain: dict[Name, Fraction] = defaultdict(Fraction)
+    for name, multiplier in by_name.items():
+        kind, *calls = name
+        if kind not in IDENTITIES:
+            plain[name] = multiplier
+            continue
+        first, second = (centred.get(int(call), {int(call): Fraction(1)}) for call in calls)
+        for (j, a), (k, b) in itertools.product(first.items(), second.items()):
+            plain[kind, j, k] += a * b * multiplier
+    return plain
 
 
 def _spans(scripted: ScriptedRound) -> list[list[list[list[int | str]]]]:

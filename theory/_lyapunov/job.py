@@ -226,7 +226,21 @@ class Job:
             answer = rate_of(bounds, hyper, proofs)
             if answer.status is not Status.NO_BOUND or bounds.quadratics.drift_apart:
                 break
-        return job._or_in_the_long_run(job._or_of_a_wider_class(answer) if factor is None else answer)
+        answer = job._or_in_the_long_run(job._or_of_a_wider_class(answer) if factor is None else answer)
+        return self._or_without_floor(answer, hyper, factor)
+
+    def _or_without_floor(self, answer: Rate, hyper: Hyper, factor: float | None = None) -> Rate:
+        """A goal lets an exact method pay its heterogeneity by a floor.  In a long run, the plain bound is better."""
+        if self.goal == Goal() or not self._pays_needlessly(hyper):
+            return answer
+        return min(answer, replace(self, goal=Goal())._in_fractions(hyper, factor), key=self._cost)
+
+    def _pays_needlessly(self, hyper: Hyper) -> bool:
+        """Whether the heterogeneity cancels in the plain question, and not in this one."""
+        own = self.bounds(hyper).round
+        if not (isinstance(own, CentredRound) and own.pays_heterogeneity) or own.is_shifted:
+            return False
+        return replace(own, pays_heterogeneity=False).is_shifted
 
     def _or_of_a_wider_class(self, answer: Rate) -> Rate:
         """Where the fast proofs of a narrow class fail to round, only a slow one is left."""
@@ -342,5 +356,5 @@ class Job:
         for_short_runs = rate_of(bounds(gamma), hyper, proofs)
         answer = self._or_in_the_long_run(for_short_runs)
         if answer is for_short_runs:
-            return answer
+            return self._or_without_floor(answer, hyper)
         return min(answer, replace(self, long_run=True)._tuned_in_fractions(hyper) or answer, key=self._cost)

@@ -186,6 +186,7 @@ class CentredRound(ScriptedRound):
     # --- what the program asks ---------------------------------------------------------------------------------------
 
     def any_state(self, world: RandomRound) -> tuple[list[Vec], Vec]:
+        world.is_centred = self.is_shifted
         places, distance = super().any_state(world)
         return [v + offset for v, offset in zip(places, self._fixed_point.offsets, strict=True)], distance
 
@@ -229,6 +230,7 @@ class CentredRound(ScriptedRound):
 
     def beginning(self, world: RandomRound) -> tuple[list[Vec], Products]:
         if self.initial is None:
+            world.is_centred = bool(self.flats(world, at_start=True))
             return super().beginning(world)
         places, _ = self.any_state(world)
         _, (D,) = world.read(self.initial, places)

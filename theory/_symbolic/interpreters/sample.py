@@ -14,7 +14,7 @@ from verify_rates.theory._symbolic.interpreters.past import Past
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Vec, combination
 
 _ZERO = Vec(shared=False)
-OF_MEANS = "sample mean"
+OF_MEANS, OF_SQUARES, SYMMETRY = IDENTITIES = ("sample mean", "sample square", "sample symmetry")
 NewUnknown = Callable[[Vec, bool], Vec]  # from a vector with the same past and size, and whether it has a mean
 
 
@@ -81,12 +81,12 @@ class SampleMap:
         if not (self._follows(u) and self._follows(v)):
             of_square.append((2 * self.p - 1, u, Zv))
             if k != m:
-                yield Identity(("sample symmetry", k, m), ((ONE, Zu, v), (-ONE, u, Zv)))
+                yield Identity((SYMMETRY, k, m), ((ONE, Zu, v), (-ONE, u, Zv)))
         elif self.of and first.has_new_mean and second.has_new_mean:
             of_means = (ONE, Vec(Zu.mean, {}, False), Vec(Zv.mean, {}, False))
             of_deviations = (-self._of_deviations(self.of), Vec({}, u.dev, False), Vec({}, v.dev, False))
             yield Identity((OF_MEANS, k, m), (of_means, of_deviations))
-        yield Identity(("sample square", k, m), tuple(term for term in of_square if term[0]))
+        yield Identity((OF_SQUARES, k, m), tuple(term for term in of_square if term[0]))
 
 
 def _coordinates(v: Vec) -> dict[tuple[int, int], Fraction]:

@@ -89,6 +89,8 @@ class RandomRound(MixedPoints):
     def __init__(self, setting: Setting, one_matrix: bool = False) -> None:
         super().__init__(setting, one_matrix)
         self.sample: SampleMap | None = None  # the last one
+        self.is_centred = False  # the workers' gradients at x* must cancel, so the state is sampled without them
+        self.centred_calls: dict[int, dict[int, Fraction]] = {}  # each as a combination of the checker's calls
         self._noise: _Noise | None = None  # the latest
         self._proximal: dict[tuple[int, Fraction, Hashable], Vec] = {}  # the proximal points that V reads
         self._reads_features = False
@@ -297,10 +299,29 @@ class RandomRound(MixedPoints):
     def _sample_state(self, places: Sequence[Vec]) -> None:
         """A vector that depends on the sample meets the state only through Z's symmetry, so Z must be known there."""
         if self.sample and self.sample.precedes_an_argument:
-            at_minimiser = [self.points[0].g] if self.setting.minimiser else []
-            for v in (*places, *at_minimiser):
-                self.answer(Call(Word.SAME_SAMPLE, NOTHING), deviations(v))
+            if self.is_centred:
+                self._sample_centred_state(places)
+            else:
+                at_minimiser = [self.points[OWN].g] if self.setting.minimiser else []
+                for v in (*places, *at_minimiser):
+                    self.answer(Call(Word.SAME_SAMPLE, NOTHING), deviations(v))
         self.sample = None
+
+    def _sample_centred_state(self, places: Sequence[Vec]) -> None:
+        """Apply Z to each place less the multiple a of the gradient g at x* that it holds.
+
+        Z g would be an unknown that no proof without a floor can use, which leaves the solver no interior.  The
+        checker applies Z to the places and then to g, and ``Z (v - a g) = Z v - a Z g``.
+        """
+        slope = deviations(self.points[OWN].g)
+        pivot = max(slope.dev)  # the heterogeneity, if g has it
+        numbers = [self._next_call() for _ in places]
+        of_slope = self._next_call()
+        for number, v in zip(numbers, places, strict=True):
+            share = v.dev.get(pivot, ZERO) / slope.dev[pivot]
+            self._sampled(number, deviations(v) - share * slope)
+            if share:
+                self.centred_calls[number] = {number: ONE, of_slope: -share}
 
     def run(self, script: Script, places: Sequence[Vec]) -> list[Vec]:
         """The places after a step."""
