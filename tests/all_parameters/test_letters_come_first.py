@@ -35,7 +35,7 @@ def test_only_an_attempt_that_succeeds_is_charged(result, left):
     assert clock.left == left
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_letter_is_won_even_if_its_first_proof_uses_up_all_time(monkeypatch):
     decided, given_up = widest.decided, []
 

@@ -161,6 +161,11 @@ class InSeconds(Plain):
         slower = {name: least_seconds(self.law, one, values, eps, choices) for name, one in doubled.items()}
         return best._replace(regime=max(slower, key=lambda name: slower[name].seconds))
 
+    def regime_at(self, values: Mapping[str, float]) -> str:
+        """The cost that adds most time to a step if it doubles, at these letters and settings."""
+        doubled = {name: self.network.replace(**changed) for name, changed in _doubled(self.network).items()}
+        return max(doubled, key=lambda name: doubled[name].seconds_per_step(self.law.method, self.law.sent(values)))
+
     @cached_property
     def _usual_choices(self) -> Choices:
         """None, unless every H and tau needs a time line of its own."""

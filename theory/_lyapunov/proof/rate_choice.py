@@ -236,13 +236,16 @@ class Bounds:
     def _hasty(self, shape: Shape) -> RateProgram:
         return replace(self._first_program, shape=shape, patient=False)
 
-    def _hastily(self, share: float, near: Proof | None) -> Proof | None:
+    def hastily(self, share: float, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
+        """As ``at_share``, but the solver gets no second try."""
+        if self.take is not Take.LAST:
+            return self._best_of(map(self._hasty, self.shapes(ONE)), near, accuracy)
         if self.likely_factor >= 1:
             return None
         factor = self._factor_at(share)
         has_won = near is not None and near.factor > factor and near.program.shape == self.shape(near.factor)
         shapes = [self.shape(factor)] if has_won else self.shapes(factor)  # the other one suits slower factors
-        return self._best_of(map(self._hasty, shapes), near, ACCURACY)
+        return self._best_of(map(self._hasty, shapes), near, accuracy)
 
     def _best_of(self, programs: Iterable[RateProgram], near: Proof | None, accuracy: float) -> Proof | None:
         guess = START_EXPONENT * (self.floor_lower or 0) / float(self.round.question.initial_value)
@@ -321,7 +324,7 @@ class Bounds:
         tried: dict[float, Proof | None] = {}
         latest = None
         for share in self._shares(tried):
-            tried[share] = self.at_share(share, latest) if patient else self._hastily(share, latest)
+            tried[share] = self.at_share(share, latest) if patient else self.hastily(share, latest)
             latest = tried[share] or latest
             if leading := min(tried.values(), key=self.goal.cost):
                 _progress.best(f"factor {float(leading.factor):.8g}, floor {float(leading.floor):.3g}")

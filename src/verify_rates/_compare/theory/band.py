@@ -24,6 +24,11 @@ from verify_rates._compare.theory.verdict import verdict_on
 from verify_rates._compare.theory.worst_case import WorstCase
 from verify_rates._compare.words import in_a_row
 
+FITTED = (
+    "A theorem's time comes from its proof, solved again and checked for the chosen values. "
+    "That gives smaller constants than the theorem states, and may allow a longer step"
+)
+
 
 class Band:
     """The worst case on all networks.  ``tuned`` has the choices of the runs."""
@@ -83,6 +88,8 @@ class Band:
             yield "The worst case has the step sizes of its bound, and not the schedule of the runs"
         if law is None:
             return
+        if self._worst_case.has_fitted_constants:
+            yield FITTED
         defaults = entry.method.hyper._field_defaults
         tuned = {setting.name for setting in entry.settings if setting.is_tuned}
         of_runs = defaults | subject.complete(subject.mildest)

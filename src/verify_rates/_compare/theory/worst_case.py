@@ -4,8 +4,11 @@ A *link* is one network.  A *choice* gives values to the tuned settings, such as
 all choices on a link.
 
 The upper edge (``bound_on``) is the time that a bound *promises*.  A *law*, which is a theorem or claim for all
-parameters, is minimised over the choices and the step size.  Without one, ``rate`` proves a bound for at most two
-choices.
+parameters, is minimised over the choices and the step size.  A theorem then gets the constants that fit these values
+(``fitted.py``).  Without a law, ``rate`` proves a bound for at most two choices.
+
+These searches are local, so two of them may differ a little on the same steps.  Where a method takes the steps of SGD,
+it is therefore promised no fewer seconds than SGD.
 
 The lower edge (``search_forced``, then ``forced_seconds``) is the time that an explicit function of the class *forces*,
 at the best step size and the best choice that a local search finds.  It is computed on grids, and is no proof.
@@ -15,7 +18,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from functools import cached_property
+from functools import cached_property, partial
 from typing import NamedTuple
 
 import numpy as np
@@ -28,9 +31,14 @@ from verify_rates._compare.question.settings import (
     Settings,
     batches_of,
     hyper_of,
+    without_batches,
 )
 from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.lattice import Lattice
+from verify_rates._compare.runs.special_case import SpecialCase, special_case_of
 from verify_rates._compare.theory.bounded import Bounded
+from verify_rates._compare.theory.bounds import bound_of
+from verify_rates._compare.theory.fitted import GAIN, Fitter
 from verify_rates._compare.theory.promises import Promise
 from verify_rates._compare.theory.rates import has_bounded_steps, promise_of_rate
 from verify_rates.errors import Unsupported
@@ -55,6 +63,18 @@ class Bound(NamedTuple):
     regime: str = ""
 
 
+class _OfSgd(NamedTuple):
+    """The best bound of SGD, at a choice of a method that contains it."""
+
+    choice: Choice
+    gamma: float
+    seconds: float
+
+    def is_setting_of(self, other: Choice) -> bool:
+        """Whether that choice differs in its batches at most."""
+        return without_batches(self.choice).items() <= other.items()
+
+
 class WorstCase:
     """Both edges of the band.  ``promised`` and ``forced`` have the steps of the choices that were looked at."""
 
@@ -68,6 +88,8 @@ class WorstCase:
         self.floors: list[float] = []  # of the rates that do not reach the accuracy
         self.why_not_forced = ""
         self.has_unchecked_rate = False
+        self.has_fitted_constants = False
+        self._of_sgd_by_link: dict[Link, _OfSgd | None] = {}
         self._unforced: dict[Choice, str] = {}  # the reasons
         self._refusals: dict[str, str] = {}  # of `rate`, by the settings
 
@@ -86,7 +108,7 @@ class WorstCase:
         """Without a bound for all parameters, it is the better rate of two: at the runs' choice, and at the mildest."""
         lattice = self._bounded.lattice(link)
         if self._bounded.law:
-            bound = self._of_law(link, lattice.values)
+            bound = self._fitted(lattice, self._of_law(link, lattice.values))
         else:
             mildest = tuned | {one.name: lattice.mildest[one.name] for one in lattice.settings if one.when_off}
             bound = Bound(mildest, self.rate(self._bounded.complete(mildest)))
@@ -96,8 +118,66 @@ class WorstCase:
             both = [Bound(tuned, self.rate(self._bounded.complete(tuned))), bound]
             bound = min(both, key=lambda one: np.nan_to_num(lattice.seconds(one.choice, one.promise.steps), nan=np.inf))
         if math.isfinite(bound.promise.steps):
+            bound = self._not_before_sgd(lattice, bound)
             self.promised[bound.choice] = bound.promise.steps
         return bound
+
+    def _fitted(self, lattice: Lattice, of_law: Bound) -> Bound:
+        """The bound with fitted constants, if that is faster than the law's own.  SGD's best choice is tried too."""
+        fitter = Fitter.of(self._bounded, self.eps)
+        if fitter is None or not math.isfinite(of_law.promise.steps):
+            return of_law
+        bounds = [of_law]
+        needs_search = True
+        if sgd := self._sgd_on(lattice):
+            choice = of_law.choice | sgd.choice
+            bounds.append(Bound(choice, fitter.at(choice, sgd.gamma)))
+            is_as_fast = GAIN * _seconds(lattice, bounds[-1]) <= sgd.seconds
+            needs_search = not (is_as_fast and sgd.is_setting_of(of_law.choice))
+        if needs_search:
+            bounds.append(Bound(*fitter.best(lattice, of_law.choice, of_law.promise.gamma)))
+        best = min(bounds, key=partial(_seconds, lattice))
+        if best is of_law:
+            return of_law
+        self.has_fitted_constants = True
+        return best._replace(regime=of_law.regime if best.choice == of_law.choice else self._regime(lattice, best))
+
+    def _regime(self, lattice: Lattice, bound: Bound) -> str:
+        assert self._bounded.law is not None
+        network = self._bounded.costs.network(lattice.link, batches_of(bound.choice))
+        letters = self._judge.letters(self._subject.task.values, bound.choice)
+        return InSeconds(self._bounded.law, network).regime_at(letters)
+
+    def _not_before_sgd(self, lattice: Lattice, bound: Bound) -> Bound:
+        """A bound stays true for more steps."""
+        sgd = self._sgd_on(lattice)
+        if not (sgd and sgd.is_setting_of(bound.choice) and _seconds(lattice, bound) < sgd.seconds):
+            return bound
+        steps = round(lattice.costs.most_steps(lattice.link, bound.choice, sgd.seconds))
+        steps += lattice.seconds(bound.choice, steps) < sgd.seconds
+        return bound._replace(promise=bound.promise._replace(steps=steps))
+
+    def _sgd_on(self, lattice: Lattice) -> _OfSgd | None:
+        """None unless the method is SGD at some choice on this network.  A claim is about the method alone."""
+        subject, link = self._subject, lattice.link
+        if link not in self._of_sgd_by_link:
+            self._of_sgd_by_link[link] = None
+            case = None if subject.entry.claim_on(subject.task) else self._special_case
+            if case and lattice.mildest | case.values in lattice:
+                own = subject.sgd.lattice(link)
+                bound = self._of_sgd.bound_on(link, own.mildest)
+                if math.isfinite(bound.promise.steps):
+                    choice = case.values | bound.choice
+                    self._of_sgd_by_link[link] = _OfSgd(choice, bound.promise.gamma, _seconds(own, bound))
+        return self._of_sgd_by_link[link]
+
+    @cached_property
+    def _special_case(self) -> SpecialCase | None:
+        return special_case_of(self._subject)
+
+    @cached_property
+    def _of_sgd(self) -> WorstCase:
+        return WorstCase(bound_of(self._subject.sgd, []))
 
     def rate(self, settings: Settings, at: Promise | None = None, task: Task | None = None) -> Promise:
         """What ``rate`` proves for these parameter values: at the step size of a run, or else at its best one."""
@@ -178,11 +258,12 @@ class WorstCase:
         if len(counts) == 1 or math.isinf(promised(counts[-1])):
             return counts[0]
         seconds: dict[float, float] = {}
-        for count in counts:
+        for count in [*counts[:-1:2], counts[-1]]:  # every other one, and then those beside the best
             seconds[count] = promised(count)
             if seconds[count] > WORSE * min(seconds.values()):
                 break
-        return min(seconds, key=seconds.__getitem__)
+        place = counts.index(min(seconds, key=seconds.__getitem__))
+        return min(counts[max(0, place - 1) : place + 2], key=lambda count: seconds.get(count) or promised(count))
 
     # --- the lower edge ---
 
@@ -243,6 +324,10 @@ class WorstCase:
             if isinstance(found, str):
                 self._unforced[choice] = found
         return self.forced[choice]
+
+
+def _seconds(lattice: Lattice, bound: Bound) -> float:
+    return lattice.seconds(bound.choice, bound.promise.steps)
 
 
 def _about(conditions: tuple[sp.Rel, ...], name: str) -> list[sp.Rel]:

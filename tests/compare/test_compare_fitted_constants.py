@@ -1,0 +1,137 @@
+"""Times from theorems have the constants that fit the step size at hand, so no method wins by their rounding."""
+
+import itertools
+import math
+from dataclasses import replace
+from functools import cache
+
+import pytest
+
+import verify_rates as vr
+from verify_rates._compare.question.axes import axes_of
+from verify_rates._compare.question.entries import entry_of
+from verify_rates._compare.question.plan import Plan
+from verify_rates._compare.question.settings import BATCHES, Choice
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.special_case import special_case_of
+from verify_rates._compare.runs.subject import Subject
+from verify_rates._compare.theory.band import FITTED
+from verify_rates._compare.theory.bounds import bound_of
+from verify_rates._compare.theory.fitted import Fitter
+from verify_rates._compare.theory.worst_case import WorstCase
+from verify_rates._work.kept import Kept
+from verify_rates.problems import get_problem
+from verify_rates.proofs_check.checker import Refused
+from verify_rates.theory._lyapunov import gate
+from verify_rates.theory._lyapunov.refitted import refitted
+from verify_rates.theory._lyapunov.stored import stored_theorem
+
+pytestmark = pytest.mark.slow
+PLAN = Plan(
+    axes_of("1ms,1s", "10Gbit/s", None),
+    {"size": "50MB", "compute": "10ms"},
+    formula_seconds=0,
+    batches=(1, 2, 4, 8, 16),
+)
+DEARER = ("dd_ef_sgd", "scaffold", "diana", "sgd_momentum(beta=0)")
+CONTAIN_SGD = ("local_sgd", "ef_sgd", *(pytest.param(name, marks=pytest.mark.exhaustive) for name in DEARER))
+SOLVER = 1.005  # two solves of one program differ by less than this factor
+
+
+@cache
+def task_of(convex, L=1):
+    noise = {"sigma2": 2 * L**2, "zeta2_star": L**2, "zeta2_sup": 2 * L**2}
+    return Task(get_problem("hard", n=4, d=8, L=L, mu=0.1 * L, **noise), convex, target=0.02)
+
+
+@cache
+def worst_case_of(method, convex, L=1):
+    subject = Subject.of(entry_of(method), task_of(convex, L), PLAN, kept_of(method, convex, L))
+    bounded = bound_of(replace(subject, kept_of_sgd=kept_of("gd", convex, L)), [])
+    return bounded, WorstCase(bounded)
+
+
+@cache
+def kept_of(*_):
+    return Kept()
+
+
+def best_on(link, bounded, worst_case):
+    lattice = bounded.lattice(link)
+    bound = worst_case.bound_on(link, lattice.mildest)
+    return bound, lattice.seconds(bound.choice, bound.promise.steps)
+
+
+@pytest.mark.parametrize("L", [1e-3, 1, 1e3])
+def test_short_steps_of_sgd_get_the_constants_of_the_descent_lemma(L):
+    gamma, sigma2, n, eps = 0.01 / L, 100 * L**2, 4, 0.25 * L**2
+    problem = {"functions": "smooth", "L": L, "n": n, "sigma2": sigma2, "zeta2_star": None}
+    rate = refitted(stored_theorem("gd.nonconvex"), {"gamma": gamma}, problem | {"initial_value": L}, eps)
+    loss = 1 - gamma * L / 2
+    of_lemma = L / (gamma * loss * (eps - gamma * L * sigma2 / (2 * n * loss)))
+    assert rate.checked and 0.98 * of_lemma < rate.rounds_to(eps, L) < SOLVER * of_lemma + 1
+
+
+@pytest.mark.parametrize("convex", [True, False])
+@pytest.mark.parametrize("method", CONTAIN_SGD)
+def test_a_method_that_contains_sgd_is_never_proved_faster_at_its_setting(method, convex):
+    bounded, worst_case = worst_case_of(method, convex)
+    of_sgd, sgd = worst_case_of("gd", convex)
+    case = special_case_of(bounded.subject)
+    for link in PLAN.links:
+        (bound, seconds), (_, least) = best_on(link, bounded, worst_case), best_on(link, of_sgd, sgd)
+        assert seconds <= SOLVER * least
+        assert seconds >= least or not case.values.items() <= bound.choice.items()
+
+
+@pytest.mark.parametrize("convex", [True, False])
+@pytest.mark.parametrize("method", CONTAIN_SGD[:2])
+def test_its_own_proof_needs_the_steps_of_sgd_for_every_step_size_and_batch(method, convex):
+    (bounded, worst_case), (of_sgd, _) = worst_case_of(method, convex), worst_case_of("gd", convex)
+    fitter, sgd = Fitter.of(bounded, worst_case.eps), Fitter.of(of_sgd, worst_case.eps)
+    values = special_case_of(bounded.subject).values
+    for gamma, batches in itertools.product((2**-16, 2**-13), (1, 16)):
+        own = fitter.at(values | {BATCHES: batches}, gamma).steps
+        least = sgd.at(Choice({BATCHES: batches}), gamma).steps
+        assert math.isfinite(least) and least / SOLVER <= own <= SOLVER * least
+
+
+@pytest.mark.parametrize(("convex", "L"), [(True, 1), (False, 1), (True, 1e3), (False, 1e-3)])
+def test_the_band_of_sgd_nearly_closes(convex, L):
+    bounded, worst_case = worst_case_of("gd", convex, L)
+    link = PLAN.links[0]
+    bound, seconds = best_on(link, bounded, worst_case)
+    worst_case.search_forced(link, bound)
+    forced = worst_case.forced_seconds(link, bound)
+    assert forced <= seconds < 1.5 * forced
+
+
+@pytest.mark.parametrize("convex", [True, False])
+@pytest.mark.parametrize("method", ["local_sgd(H=64)", "delayed_sgd(tau=16)"])
+def test_long_rounds_and_delays_are_fitted_and_stay_above_what_is_forced(method, convex):
+    bounded, worst_case = worst_case_of(method, convex)
+    link = PLAN.links[1]
+    bound, seconds = best_on(link, bounded, worst_case)
+    worst_case.search_forced(link, bound)
+    assert worst_case.has_fitted_constants and worst_case.forced_seconds(link, bound) <= seconds
+
+
+def test_a_fit_that_the_checker_refuses_leaves_the_theorem_as_it_is(monkeypatch):
+    def refusing(_):
+        raise Refused("planted")
+
+    monkeypatch.setattr(gate, "accepted", refusing)
+    bounded = bound_of(Subject.of(entry_of("gd"), task_of(False), PLAN), [])
+    worst_case = WorstCase(bounded)
+    bound, _ = best_on(PLAN.links[0], bounded, worst_case)
+    of_law = bounded.judge.promise(bounded.subject.task.values, bound.choice, worst_case.eps)
+    assert not worst_case.has_fitted_constants and bound.promise.steps == of_law.steps
+
+
+@pytest.mark.exhaustive
+def test_the_proved_time_of_sgd_on_the_nonconvex_task_is_near_the_forced_one():
+    problem = "sigmoid(data=digits_squares, lam=5e-5, batch=8, shards=label)"
+    result = vr.compare("gd", problem=problem, latency="1ms", bandwidth="10Gbit/s", seeds=3, jobs=1)
+    (row,) = result.to_frame().itertuples()
+    assert row.forced <= row.bound < 1.5 * row.forced
+    assert FITTED in " ".join(str(result.details()).split())
