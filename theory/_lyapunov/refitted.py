@@ -31,8 +31,7 @@ SHORT_QUEUE = 2  # up to this delay, the single items cost no more than their su
 class _RoundOfTheorem(ScriptedRound):
     @property
     def keeps_sums(self) -> bool:
-        has_queue = any(kind.is_queue for kind in self.question.method.kinds.values())
-        return has_queue and getattr(self.question.hyper, "tau", 0) > SHORT_QUEUE
+        return self.has_queue and getattr(self.question.hyper, "tau", 0) > SHORT_QUEUE
 
 
 def refitted(

@@ -203,7 +203,7 @@ def _class_at(theorem: Theorem, letters: Mapping[str, float]) -> dict[str, objec
     """What the theorem assumes, as arguments of ``rate``.  A law has the share delta in place of omega and a mask."""
     if SHARE in letters:
         of_mask = dict.fromkeys(map(str, sp.Tuple(theorem.problem.get("mask", 1)).free_symbols), letters[SHARE])
-        letters = {"omega": 1 / letters[SHARE] - 1, **letters, **of_mask}
+        letters = {**letters, **of_mask, "omega": 1 / letters[SHARE] - 1}
 
     def value(formula: sp.Expr) -> float:
         if missing := [letter for letter in formula.free_symbols if letter.name not in letters]:

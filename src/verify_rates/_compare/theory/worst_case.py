@@ -153,8 +153,9 @@ class WorstCase:
         sgd = self._sgd_on(lattice)
         if not (sgd and sgd.is_setting_of(bound.choice) and _seconds(lattice, bound) < sgd.seconds):
             return bound
-        steps = round(lattice.costs.most_steps(lattice.link, bound.choice, sgd.seconds))
-        steps += lattice.seconds(bound.choice, steps) < sgd.seconds
+        steps = bound.promise.steps
+        while (seconds := lattice.seconds(bound.choice, steps)) < sgd.seconds:
+            steps = max(steps + 1, round(steps * sgd.seconds / seconds))
         return bound._replace(promise=bound.promise._replace(steps=steps))
 
     def _sgd_on(self, lattice: Lattice) -> _OfSgd | None:
