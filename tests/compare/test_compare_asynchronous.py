@@ -311,7 +311,7 @@ def test_not_waiting_beats_a_slow_worker_only_if_its_data_are_not_needed():
     lines = str(result).splitlines()
     assert len(lines) < LINES and max(map(len, lines)) <= COLUMNS
     said = " ".join(str(result).split())
-    for part in ("paid for and dropped", "Fast workers' data weigh more", "No prediction or bound", "10 ms to 1 s a"):
+    for part in ("paid for and dropped", "Fast workers' data weigh more", "no prediction or bound", "10 ms to 1 s a"):
         assert part in said
     assert "more problem" not in said
     assert "asynchrony does not pay" in " ".join(result.details().split())

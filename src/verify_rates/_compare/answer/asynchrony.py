@@ -11,7 +11,7 @@ import math
 from collections.abc import Iterator, Sequence
 
 from verify_rates._compare.answer.result import Arrived, Study
-from verify_rates._compare.words import in_a_row, percent, short, span
+from verify_rates._compare.words import in_a_row, short, span
 
 
 def on_asynchrony(studies: Sequence[Study]) -> Iterator[str]:
@@ -26,8 +26,7 @@ def on_asynchrony(studies: Sequence[Study]) -> Iterator[str]:
 
 def without_theory(studies: Sequence[Study]) -> Iterator[str]:
     if titles := list(dict.fromkeys(study.title for study in studies if study.arrivals)):
-        whose = "its" if len(titles) == 1 else "their"
-        yield f"No prediction or bound covers {in_a_row(titles)}, since {whose} arrivals are not uniform draws"
+        yield f"There is no prediction or bound for {in_a_row(titles)}, as neither covers the arrivals of a time line"
 
 
 def _on_rounds(title: str, chosen: Sequence[Arrived]) -> str:
@@ -42,7 +41,7 @@ def _on_rounds(title: str, chosen: Sequence[Arrived]) -> str:
     )
     ages = span([one.mean_age for one in arrivals], _two_digits)
     most = max(one.dropped for one in arrivals)
-    dropped = f"{span([one.dropped for one in arrivals], _percent)} are" if most else "next to none is"
+    dropped = f"{_percents([one.dropped for one in arrivals])} are" if most else "next to none is"
     return (
         f"{opening} takes the first {buffers} of {workers} updates, and their mean age is {ages}. "
         f"An update older than tau = {taus} rounds is paid for and dropped; {dropped}"
@@ -58,13 +57,13 @@ def _on_weights(title: str, studies: Sequence[Study]) -> Iterator[str]:
     gives = "gives" if worst.buffer_of_shares == worst.buffer else "would give"
     sentence = (
         f"Fast workers' data weigh more in {title}: with a buffer of {worst.buffer_of_shares}, "
-        f"a worker {gives} {span(worst.shares, _percent)} of the updates"
+        f"a worker {gives} {_percents(worst.shares)} of the updates"
     )
     if math.isnan(worst.shift):
         yield f"{sentence}. That changes the objective, but the error is measured on the true one"
     else:
         where = f" on {study.problem}" if any(other.problem != study.problem for other in studies) else ""
-        yield f"{sentence}. The minimiser for these weights has {_percent(worst.shift)} of the first error{where}"
+        yield f"{sentence}. The minimiser for these weights has {_percents([worst.shift])} of the first error{where}"
 
 
 def _effect(one: Arrived) -> tuple[bool, float, float]:
@@ -75,5 +74,5 @@ def _two_digits(number: float) -> str:
     return short(float(f"{number:.2g}"))
 
 
-def _percent(share: float) -> str:
-    return percent(float(f"{share:.2g}"))
+def _percents(shares: Sequence[float]) -> str:
+    return f"{span([100 * share for share in shares], _two_digits)} %"
