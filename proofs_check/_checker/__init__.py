@@ -7,6 +7,7 @@
     subject.py        what a certificate is about; sentence.py says it, in the words of clauses.py
     rates.py          the three inequalities of every proof
     theorems.py       the same for all parameters; schedules.py for steps that change, long_rounds.py for many steps
+    lemmas/           a second theorem, whose proof is written in lines as a paper prints it
     steps/            the problem, the scripts, what they do to unknown vectors, and the lemmas
     conditions/       the inequalities that a proof may add up, each with its hypotheses
     algebra/          exact arithmetic on vectors, formulas and matrices

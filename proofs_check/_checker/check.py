@@ -15,7 +15,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from verify_rates.proofs_check._checker.decreasing import check_decreasing
-from verify_rates.proofs_check._checker.formats import kind_of, migrated, opened
+from verify_rates.proofs_check._checker.formats import LEMMAS, kind_of, migrated, opened
+from verify_rates.proofs_check._checker.lemmas.theorem import check_lemmas
 from verify_rates.proofs_check._checker.long_rounds import LongRate
 from verify_rates.proofs_check._checker.rates import Rate, check_at_numbers
 from verify_rates.proofs_check._checker.schedules import check_schedule
@@ -36,7 +37,8 @@ def accepted(certificate: object, expected: Expected = None) -> Accepted:
         if kind == "parameters":
             statement = scaled(fields)
             check_decreasing(fields, statement, check_pieces(fields, statement))
-            return described(fields, statement.subject, statement)
+            said = described(fields, statement.subject, statement)
+            return said._replace(by_lemmas=accepted_lemmas(fields)) if LEMMAS in fields else said
         if kind == "shift":
             return described(fields, check_schedule(fields))
         rate = LongRate(fields) if kind == "run" else Rate(fields)
@@ -47,6 +49,13 @@ def accepted(certificate: object, expected: Expected = None) -> Accepted:
 def check_rate(certificate: object, expected: Expected = None) -> str:
     """The same, as one sentence."""
     return accepted(certificate, expected).sentence
+
+
+def accepted_lemmas(fields: dict) -> Accepted:
+    """What the lemmas of a theorem's certificate prove.  Neither its seal nor its first proof is read."""
+    with _strictly():
+        _check_about(fields | fields[LEMMAS].get("wider", {}))
+        return check_lemmas(fields)
 
 
 def unproved(statement: dict) -> Accepted:

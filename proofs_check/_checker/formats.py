@@ -32,9 +32,10 @@ OLDER = {  # and the field that says what the numbers are
 FORMATS = (FORMAT, *OLDER)
 STATEMENT = ("format", "about", "problem", "start", "steps", "measure", "take", "lag", "bound", "sha256")
 PROOF = ("spans", "features", "functions", "multipliers")
+LEMMAS = "lemmas"  # a second theorem, with a proof in lines (``lemmas/``)
 ROUNDS = ("coins", "choices", "first", "first coins", "one matrix")
 FIELDS = {  # of each kind: those that it must have beside the statement, and those that it may have
-    "parameters": (("parameters", "pieces"), (*ROUNDS, "summed", "scale", "decreasing")),
+    "parameters": (("parameters", "pieces"), (*ROUNDS, "summed", "scale", "decreasing", LEMMAS)),
     "shift": (("shift", "bases", *PROOF), ("coins",)),
     "run": (("run", "rate", "storage", *PROOF), (*ROUNDS, "initial")),
     None: (PROOF, (*ROUNDS, "summed", "potentials", "initial", "norm of x_0", "of the move", "squares")),

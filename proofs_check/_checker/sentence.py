@@ -65,6 +65,7 @@ class Accepted(NamedTuple):
     lemmas : the names of those in ``steps/summed.py``, ``steps/queues.py`` and ``steps/fading.py`` that it may use.
     model : the place that a usual measure reads, if several start at x_0.
     decreasing : the numbers of a second bound, for steps that decrease like 1/k.
+    by_lemmas : the second theorem, whose proof is written in lines.
     """
 
     method: str
@@ -96,6 +97,7 @@ class Accepted(NamedTuple):
     clauses: tuple[Assumed, ...] = ()
     model: int | None = None
     decreasing: Decreasing | None = None
+    by_lemmas: Accepted | None = None
 
     @property
     def in_letters(self) -> bool:
@@ -120,7 +122,8 @@ class Accepted(NamedTuple):
         if self.in_letters:
             claim = f"for all {', '.join(_region(self))}: {claim}"
         assumptions = in_one_phrase([_restated(self, clause) for clause in self.assumptions])
-        return "; ".join([claim, *_with_decreasing_steps(self), *_definitions(self), f"for {assumptions}"])
+        sentence = "; ".join([claim, *_with_decreasing_steps(self), *_definitions(self), f"for {assumptions}"])
+        return f"{sentence}. Its lemmas prove, line by line, {self.by_lemmas.sentence}" if self.by_lemmas else sentence
 
 
 # --- the plain data --------------------------------------------------------------------------------------------------

@@ -20,8 +20,9 @@ from verify_rates.proofs_check._checker.algebra.matrices import matrix_of
 from verify_rates.proofs_check._checker.algebra.region import parameters_of, scale_of
 from verify_rates.proofs_check._checker.check import check_rate, unproved
 from verify_rates.proofs_check._checker.decreasing import Decreasing, check_decreasing, least_times
-from verify_rates.proofs_check._checker.formats import FORMAT, migrated
+from verify_rates.proofs_check._checker.formats import FORMAT, LEMMAS, migrated
 from verify_rates.proofs_check._checker.in_formulas import Remainder, evaluated, scripts_at
+from verify_rates.proofs_check._checker.lemmas.theorem import subject_of_lemmas
 from verify_rates.proofs_check._checker.steps.units import Units
 from verify_rates.proofs_check._checker.theorems import RateOnPiece, check_pieces, scaled
 from verify_rates.proofs_check._writers import fields as _rate_fields
@@ -101,13 +102,17 @@ def confirm_theorem(certificate: Data, method: str | Method | None = None, measu
 def require_subject(certificate: Data, statement: Callable[[], RateStatement]) -> None:
     """Refuse unless an accepted certificate has the method, the problems, the region and the take of a statement."""
     try:
-        traced = _named_as_in(certificate, stated(statement()))
+        first = statement()
+        traced = _named_as_in(certificate, stated(first))
         own, again = (_read(fields, certificate) for fields in (migrated(certificate), traced))
     except UNREADABLE as error:
         raise Refused(f"the method it names cannot be traced again: {error}") from None
     for name, value in again.items():
         if own[name] != value:
             raise Refused(f"its field {name!r} is not that of {traced['about']['method']}")
+    if "wider" in certificate.get(LEMMAS, {}):
+        wider = subject_of_lemmas(certificate)
+        require_subject(wider, lambda: statement_of(wider, first.question.method, first.question.measure))
 
 
 def _read(fields: Data, certificate: Data) -> Data:

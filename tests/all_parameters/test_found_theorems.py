@@ -73,7 +73,7 @@ def test_the_printed_bound_is_the_one_that_was_checked():
 
 
 def test_the_page_has_v_in_letters_and_fits_two_pages(tmp_path):
-    latex = error_feedback().latex()
+    latex = error_feedback()._with_multipliers()
     assert re.search(r"&V = .*\\frac\{[0-9.]+\}\{\\gamma\}\\,\(f\(z\^t\) - \\inf f\)", latex)
     latex.save(tmp_path / "page.tex")
     assert "(2 pages" in compiled((tmp_path / "page.tex").read_text(), tmp_path)

@@ -51,7 +51,7 @@ def test_the_theorem_speaks_of_the_drawn_workers():
 
 
 def test_the_page_has_m_and_n_and_no_share(tmp_path):
-    latex = sampled_sgd().latex()
+    latex = sampled_sgd()._with_multipliers()
     assert r"$1 \le m \le n$" in str(latex) and "draws $m$ of the workers" in str(latex)
     assert r"\tfrac1{m} \textstyle\sum_{i \in \mathcal I^t} \tilde\nabla f_i" in str(latex)
     assert "share" not in str(latex)

@@ -70,7 +70,7 @@ def fedavg_with_two_memories(s, w, h, t):
 
 @cache
 def page():
-    return vr.rate(fedavg_with_two_memories, {"gamma": 0.01}, **NONCONVEX).formula().latex()
+    return vr.rate(fedavg_with_two_memories, {"gamma": 0.01}, **NONCONVEX).formula()._with_multipliers()
 
 
 def in_python(formula):

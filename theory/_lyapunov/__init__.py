@@ -7,6 +7,7 @@ The doors are ``rate``, and for exact gradients the older ``contraction``, ``nei
 reading    ``rounds/`` writes one round as scripts, and says what V may read.  ``adam/`` reads Adam's squares.
 program    ``proof/`` poses the inequalities that V must meet, and checks a solver's numbers in fractions.
 search     ``find_theorem/`` proposes a theorem in letters, and ``prove_theorem/`` proves it.
+           ``lemmas/`` seeks a second proof, which a referee can follow line by line.
            ``long/`` takes long rounds.  ``numerical/`` searches in doubles, where scripts refuse the question.
 statement  ``state_theorem/`` words what the checker accepted.  ``readable/`` writes V for the page.
 answer     ``job`` chooses the prover, and ``rate_answer`` makes the ``Rate`` of ``rate_result``.

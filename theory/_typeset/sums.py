@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Iterable, Sequence
 
 ROW_WIDTH = 72  # signs that a row of a display holds
+NORM = "|||"  # of a mean square
+SMALL = 0.75  # the width of a sign in a small fraction, or in an index
 _UNSEEN = re.compile(r"\\(?:t?frac|bar|hat|left|right|big[lr]|mathrm|mathbb|mathcal|text|,)|[{}_^ ]")
 _COMMAND = re.compile(r"\\[A-Za-z]+|\\.")
 
@@ -55,4 +58,25 @@ def equation(left: str, terms: Sequence[str], relation: str = "=") -> list[str]:
             if j and width(rows[-1]) + width(piece) > ROW_WIDTH:
                 rows.append(r"&\qquad\qquad {}")
             rows[-1] += f" {piece}"
+    return rows
+
+
+def printed_width(formula: str) -> float:
+    """The same more closely, for formulas with many fractions and indices."""
+    text = formula.replace(NORM, "||").replace(r"\!", "").replace(r"\textstyle", "")
+    text = re.sub(r"[_^](\{[^{}]*\}|\\[A-Za-z]+|.)", lambda index: "x" * math.ceil(SMALL * width(index[1])), text)
+    text = re.sub(r"\\(?:bar|hat|tilde|overline|widehat)", "", text)
+    fraction = r"\\t?frac\{([^{}]*)\}\{([^{}]*)\}"
+    text = re.sub(fraction, lambda sides: "x" * math.ceil(SMALL * max(map(width, sides.groups()))), text)
+    return width(text) + text.count(" + ") + text.count(" - ")
+
+
+def broken(terms: Sequence[str], most: float) -> list[str]:
+    """The rows of a sum.  A term is broken only if it is too long for a row of its own."""
+    rows = [""]
+    for term in signed(terms):
+        for piece in _pieces(term) if printed_width(term) > most else [term]:
+            if rows[-1] and printed_width(f"{rows[-1]} {piece}") > most:
+                rows.append("{}")
+            rows[-1] = f"{rows[-1]} {piece}".strip()
     return rows

@@ -138,6 +138,20 @@ class NewParagraph(Paragraph):
         return "\n" + super().latex()
 
 
+class Heading(Paragraph):
+    """A new paragraph whose first words are bold."""
+
+    def __init__(self, title: str, *pieces: str) -> None:
+        super().__init__(*pieces)
+        self.title = title
+
+    def latex(self) -> str:
+        return f"\n\\smallskip\\noindent\\textbf{{{self.title}}} {super().latex()}"
+
+    def markdown(self) -> str:
+        return f"**{self.title}** {super().markdown()}"
+
+
 @dataclass(frozen=True)
 class Written:
     """A block that was typeset earlier."""

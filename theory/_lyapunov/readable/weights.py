@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 
 from verify_rates.theory._typeset.numbers import exactly
@@ -10,7 +10,13 @@ from verify_rates.theory._typeset.sums import equation, times
 
 MOST_COEFFICIENTS = 120  # of all weights; more would fill a page
 LONGEST_NUMBER = 40  # characters
+LEAST_NUMBER = Fraction(1, 10**7)  # a smaller one is what the solver has left of 0
 Polynomial = Mapping[tuple[int, ...], Fraction]
+
+
+def has_residue(numbers: Iterable[Fraction]) -> bool:
+    """Whether one is too small to mean anything.  The exact proof needs it, so a page cannot just leave it out."""
+    return any(0 < abs(number) < LEAST_NUMBER for number in numbers)
 
 
 class NamedWeights:
@@ -22,11 +28,17 @@ class NamedWeights:
         self.rows: list[str] = []
         self._numbers: list[str] = []
         self._count = 0
+        self._has_residue = False
 
     @property
     def fit(self) -> bool:
         """Whether a page should show them."""
-        return len(self._numbers) <= MOST_COEFFICIENTS and all(len(one) <= LONGEST_NUMBER for one in self._numbers)
+        are_short = all(len(one) <= LONGEST_NUMBER for one in self._numbers)
+        return len(self._numbers) <= MOST_COEFFICIENTS and are_short and not self._has_residue
+
+    def note(self, numbers: Iterable[Fraction]) -> None:
+        """These belong to the weights too."""
+        self._has_residue |= has_residue(numbers)
 
     def _term(self, exponents: Sequence[int], coefficient: Fraction) -> str:
         powers = [(k, power) for k, power in enumerate(exponents) if power]
@@ -38,6 +50,7 @@ class NamedWeights:
     def name(self, polynomial: Polynomial) -> str:
         """A new one."""
         self._count += 1
+        self.note(polynomial.values())
         name = f"w_{{{self._count}}}"
         self.rows += equation(name, self.terms(polynomial))
         return name

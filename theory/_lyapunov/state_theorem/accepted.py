@@ -10,20 +10,26 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._checker.algebra.formulas import names_in, value_of
-from verify_rates.proofs_check._checker.check import accepted, unproved
+from verify_rates.proofs_check._checker.check import accepted, accepted_lemmas, unproved
 from verify_rates.proofs_check._checker.clauses import CLAUSES, PARTS
 from verify_rates.proofs_check._checker.decreasing import Decreasing
+from verify_rates.proofs_check._checker.formats import LEMMAS
+from verify_rates.proofs_check._checker.lemmas.theorem import WIDER, subject_of_lemmas
 from verify_rates.proofs_check._checker.sentence import Accepted
 from verify_rates.proofs_check._checker.steps.assumed import Assumed
+from verify_rates.proofs_check._checker.steps.every_h import EveryH
 from verify_rates.proofs_check._writers.stating import expression, stated, statement_of
 from verify_rates.proofs_check._writers.theorems import Data, Measure, Refused, require_subject, with_decreasing_steps
+from verify_rates.proofs_check.checker import seal
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.prove_theorem.statement import RateStatement, symbol
 from verify_rates.theory._worst_case.question import Question
 
 __all__ = [
     "CLAUSES",
+    "LEMMAS",
     "PARTS",
+    "WIDER",
     "Accepted",
     "Assumed",
     "Data",
@@ -31,10 +37,14 @@ __all__ = [
     "Measure",
     "Refused",
     "checked",
+    "checked_lemmas",
     "conjectured",
     "evaluate",
     "names_in",
     "read",
+    "seal",
+    "stated",
+    "statement_of",
     "with_decreasing_steps",
 ]
 
@@ -47,6 +57,16 @@ def checked(certificate: Data, method: str | Method | None, measure: Measure | N
     statement = statement_of(certificate, method, measure)
     require_subject(certificate, lambda: statement)
     return said, statement.question
+
+
+def checked_lemmas(certificate: Data, method: Method, measure: Measure) -> tuple[Accepted, Question, Data]:
+    """The same for the lemmas of a certificate whose first theorem was accepted, and the fields of their method."""
+    said, subject = accepted_lemmas(certificate), subject_of_lemmas(certificate)
+    statement = statement_of(subject, method, measure)
+    if "wider" in certificate[LEMMAS]:
+        require_subject(subject, lambda: statement)
+    every_H = EveryH("H", "1", "0", []) if "summed" in subject else None  # its formulas have H already
+    return said._replace(every_H=every_H), statement.question, subject
 
 
 def conjectured(statement: RateStatement) -> tuple[Accepted, Question]:

@@ -23,6 +23,7 @@ from verify_rates.theory._lyapunov.find_theorem.fixed_integers import integer_of
 from verify_rates.theory._lyapunov.find_theorem.order import Found, search
 from verify_rates.theory._lyapunov.find_theorem.search import CHECKED, Data, Finding
 from verify_rates.theory._lyapunov.find_theorem.sketch import SHARE
+from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory._lyapunov.prove_theorem.proof import LetterProof
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
@@ -31,6 +32,8 @@ from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._lyapunov.state_theorem.accepted import Refused, with_decreasing_steps
 from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
+from verify_rates.theory._lyapunov.state_theorem.in_lemmas.page import page_of_lemmas
+from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import TheoremOfLemmas, by_lemmas
 from verify_rates.theory._lyapunov.state_theorem.integers import laws_of
 from verify_rates.theory._lyapunov.state_theorem.kept import VARIABLE, Shelf, shelf_of
 from verify_rates.theory._lyapunov.state_theorem.page import theorem_of_page
@@ -218,12 +221,44 @@ class RateFormula:
         return data | self.stated.to_dict() | more
 
     def latex(self, proof: bool | None = None) -> Latex:
-        """One page: the rule, the assumptions, the theorem, its complexity, V and the inequality of one round.
+        """The rule, the assumptions, the theorem, its complexity, and a proof.
 
-        ``proof=False`` leaves out the last two.  A conjecture has none.
+        Where lemmas are found, the proof is written line by line, as in a paper.  Its theorem has other constants, and
+        a remark compares it with this one.  Otherwise the proof gives V and the inequality of one round.
+        ``proof=False`` gives this theorem alone.  A conjecture has no proof.
         """
-        theorem = theorem_of_page(self._required)
-        return Latex.of([theorem] if proof is False else [theorem, *self._proof_page()])
+        if proof is False:
+            return Latex.of([theorem_of_page(self._required)])
+        return self._with_multipliers() if isinstance(self._in_lemmas, str) else Latex.of(self._in_lemmas[1])
+
+    def _with_multipliers(self) -> Latex:
+        """The page with the search's own proof."""
+        return Latex.of([theorem_of_page(self._required), *self._proof_page()])
+
+    @cached_property
+    def _in_lemmas(self) -> tuple[TheoremOfLemmas, list[Block]] | str:
+        """The theorem of the lemmas and its page, or why there is none."""
+        try:
+            theorem = by_lemmas(self._required)
+            return theorem, page_of_lemmas(theorem)
+        except (NoLemmas, Unsupported) as why:
+            return str(why).rstrip(".")
+
+    @property
+    def certificate_of_page(self) -> Data | None:
+        """The certificate, with the lines of the proof that :meth:`latex` prints if it has such lines."""
+        has_lemmas = self.certificate and not isinstance(self._in_lemmas, str)
+        return cast(TheoremOfLemmas, self._in_lemmas[0]).certificate if has_lemmas else self.certificate
+
+    @property
+    def _about_page(self) -> str:
+        """One sentence on the proof that the page has."""
+        if isinstance(self._in_lemmas, str):
+            return f"the page has no proof in lemmas: {self._in_lemmas}."
+        theorem = self._in_lemmas[0]
+        orders = "worse orders" if theorem.shortfall.count else "other constants"
+        wider = listed([theorem.parameters[name].written() for name in theorem.freed] or [""])
+        return f"the page proves a theorem with {orders} line by line{f', for all {wider}' * bool(wider)}."
 
     def _proof_page(self) -> list[Block]:
         def page() -> list[Block]:

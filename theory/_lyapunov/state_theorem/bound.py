@@ -200,7 +200,7 @@ def bound_of(region: Region) -> LetterBound:
             name = "F0" if letter == "D" and said.problem["functions"] == "smooth" else letter
             size = {"1": ONE, "sigma2^2": factor("sigma2", 2)}.get(name, factor(name))
             own += [(term * size).rounded_up() for term in region.terms_of_bound(region.formula(multiple))]
-        return sorted(own, key=_order)
+        return in_order(own)
 
     (step_size,) = (parameter for parameter in said.parameters if parameter.name == STEP_SIZE)
     if region.formula(step_size.low.formula) != 0:
@@ -215,6 +215,11 @@ def bound_of(region: Region) -> LetterBound:
         floor=terms(said.floor),
     )
     return bound.for_every(said.every_H.count, region.share_of_steps) if said.every_H else bound
+
+
+def in_order(terms: Iterable[Monomial]) -> list[Monomial]:
+    """As a bound prints them: the start first, and then by rising power of the step size."""
+    return sorted(terms, key=_order)
 
 
 def _order(term: Monomial) -> tuple[object, ...]:

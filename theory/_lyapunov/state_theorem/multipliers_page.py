@@ -26,7 +26,7 @@ from verify_rates.theory._lyapunov.prove_theorem.proof import ChartProof
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Scalar, fraction, laurent
 from verify_rates.theory._lyapunov.readable.lemmas import CHAPTER
 from verify_rates.theory._lyapunov.readable.lyapunov import Features, OfPlace, _accented, _Register, _Unnamed
-from verify_rates.theory._lyapunov.readable.weights import NamedWeights
+from verify_rates.theory._lyapunov.readable.weights import NamedWeights, has_residue
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.scripts.script import Call, Script, Word
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION, MEAN, ONE, Vec
@@ -252,12 +252,19 @@ class _Details:
         self.known[rf"\mathsf {letter}({', '.join('pq'[: len(numbers)])})"] = formula
         return rf"\mathsf {letter}({', '.join(points[i] for i in numbers)})"
 
-    def _multipliers(self, number: int, points: Sequence[str]) -> Display:
+    def _multipliers(self, number: int, points: Sequence[str]) -> Display | None:
+        """None if one holds a residue of the solver.  They are then left to the certificate."""
+        count = self.own.chart.count
+        polynomials = {
+            name: {powers: fraction(c) for powers, c in laurent(value, count).items()}
+            for name, value in self.own.proof.multipliers[number].items()
+            if value
+        }
+        if has_residue(c for polynomial in polynomials.values() for c in polynomial.values()):
+            return None
         rows = []
-        for name, value in self.own.proof.multipliers[number].items():
-            if value:
-                polynomial = {powers: fraction(c) for powers, c in laurent(value, self.own.chart.count).items()}
-                rows += equation(self._condition(name, points), self.weights.terms(polynomial), r"\colon")
+        for name, polynomial in polynomials.items():
+            rows += equation(self._condition(name, points), self.weights.terms(polynomial), r"\colon")
         return Display(rows)
 
     def _numbered_points(self, followed: _Round, number: int) -> list[str]:
@@ -276,7 +283,7 @@ class _Details:
             raise _Unnamed
         of_each = [(descent, points), (above, self._numbered_points(self.before, above)), (start, at_start)]
         tables = [self._multipliers(number, own) for number, own in of_each]
-        if self.weights.coefficients > MOST_COEFFICIENTS:
+        if tables[0] is None or self.weights.coefficients > MOST_COEFFICIENTS:
             raise _Unnamed
 
         yield NewParagraph(OPENING)
@@ -288,7 +295,9 @@ class _Details:
         of_points = [f"&{point} = {formula}" for point, formula in zip(points, formulas, strict=True)]
         yield Display([*of_points, *filter(None, [self.notation.definitions(sorted(self.weights.used))])])
         for label, table in enumerate(tables, 1):
-            if table.rows:
+            if table is None:
+                yield Paragraph(f"The multipliers for ({label}) stand in the certificate, a supplement to this page.")
+            elif table.rows:
                 yield Paragraph(f"For ({label}), the quantities have these multipliers, which are not negative:")
                 yield table
         yield Paragraph(CLOSING)

@@ -82,6 +82,7 @@ class _Letters:
         terms = laurent(value, self.chart.count)
         if len(terms) == 1:
             term = self._monomial(value)
+            self.named.note([term.size])
             return term.latex(as_decimal=term.is_decimal(SHORT_DIGITS))
         least = tuple(map(min, zip(*terms, strict=True)))
         common = self._monomial(monomial(least))

@@ -138,6 +138,12 @@ class Region:
                 own = _letter(name, int(unit), (kind,), *ends)
                 yield own._replace(replaces={root.name: L**root.unit * sp.sqrt(share)})
 
+    @property
+    def roots(self) -> dict[str, tuple[Parameter, sp.Expr]]:
+        """For each root of the certificate, the parameter behind it, and the root in terms of that."""
+        pairs = ((letter, root, own) for letter in self._letters for root, own in letter.replaces.items())
+        return {root: (Parameter(letter.interval.name, letter.ranges[0]), own) for letter, root, own in pairs}
+
     def _without_roots(self, value: sp.Expr) -> sp.Expr:
         replaced = {root: own for letter in self._letters for root, own in letter.replaces.items()}
         own = substituted(value, replaced)

@@ -196,6 +196,9 @@ def _theorem_written(
     is_written = paper.write(
         formula, with_proof=True, more=seconds.latex().blocks if seconds and seconds.has_order else ()
     )
+    has_page = formula.certificate and (paper.path or paper.proof)
+    if has_page:
+        say(f"note: {formula._about_page}")
     if path is None:
         if paper.path and formula.certificate:
             say(SUPPLEMENT)
@@ -203,6 +206,6 @@ def _theorem_written(
     if formula.certificate is None:
         say("no certificate: a conjecture has none; without --formula, the bound for these parameter values has one.")
         return False
-    write(formula.certificate, path)
+    write(formula.certificate_of_page if has_page else formula.certificate, path)
     say(f"certified for all parameters; check it with: {_command('check-certificate', path)}")
     return is_written
