@@ -47,6 +47,8 @@ AGES = (
     "that age may differ by worker and by round, and may depend on all that is drawn before stale is called, "
     "but not on the noise at that model, on a sample that is first used later, or on any other later draw"
 )
+SUMS = "sum_{j<k} <weight>||e_j||^2 <= <gain>^2 sum_{j<k} <weight>||d_j||^2"
+SUMS_IN_LATEX = r"$\sum_{j<k} <weight>\|e_j\|^2 \le {<gain>}^2 \sum_{j<k} <weight>\|d_j\|^2$"
 
 CLAUSES = {
     # The functions
@@ -139,6 +141,28 @@ CLAUSES = {
         r"given the earlier rounds, <matrix> has $\mathbb E\|<W> v\|^2 \le (1 - @) \|v\|^2$ on deviations; "
         "no matrix depends on anything that is drawn in its round",
     ),
+    "pull": Clause(
+        "gossip applies one matrix whose rows add up to 1, with the gain <gain>; "
+        "its left Perron vector of mean 1 has a variance of at most <variance>"
+    ),
+    "push": Clause(
+        "push applies one matrix whose columns add up to 1, with the gain <gain>; "
+        "its right Perron vector of mean 1 has a variance of at most <variance>"
+    ),
+    "overlap": Clause("the mean of the entrywise product of these Perron vectors lies between <low> and <high>"),
+    "gains": Clause(
+        f"a matrix M has the gain T if {SUMS} for all k and all deviations d_j, "
+        "where e_j is the deviation of M (e_{j-1} + d_j), and e_{-1} = 0",
+        f"a matrix $M$ has the gain $T$ if {SUMS_IN_LATEX} for all $k$ and all deviations $d_j$, "
+        "where $e_j$ is the deviation of $M (e_{j-1} + d_j)$, and $e_{-1} = 0$",
+    ).filled(gain="T"),
+    "gain": Clause(
+        "push applies one matrix whose columns add up to 1, and keeps the weights positive; if the workers add any "
+        f"d_j to totals that start at 0 and push, then {SUMS} for all k, where e_j is total/weight less the mean total",
+        "push applies one matrix whose columns add up to $1$, and keeps the weights positive; if the workers add any "
+        f"$d_j$ to totals that start at $0$ and push, then {SUMS_IN_LATEX} for all $k$, "
+        "where $e_j$ is the ratio of total and weight, less the mean total",
+    ).filled(gain="@"),
     "delays": Clause(
         f"every message arrives once, after any delay up to <tau> that is equal for all workers; {FIXED_ON_SENDING}",
         rf"every message arrives once, after any delay up to $\tau$ that is equal for all workers; {FIXED_ON_SENDING}",
@@ -156,6 +180,10 @@ MEANINGS = {
     "minimiser": Clause("x* is a solution, at which (sub)gradients of <terms> add up to 0 in the workers' mean"),
     "class at x*": Clause("the inequalities that define the class hold for this x*"),
     "gossip": Clause("gossip applies a matrix that keeps the mean and equal vectors<fixed>"),
+    "push_sum": Clause(
+        "each call of push_sum has its own totals, and weights from 1; it returns the ratios less the former mean total"
+    ),
+    "usual start": Clause("a run begins with x_0 or 0 in each place, as 'start' says"),
     "own coins": Clause("each worker joins a sample by its own coin, independently of the others and of the past"),
     "tau": Clause("a delayed message arrives @ rounds late"),
     "whole": Clause("@ is a whole number"),

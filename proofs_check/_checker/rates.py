@@ -77,7 +77,7 @@ class Rate(Subject):
     def __init__(self, data: dict, values: Values | None = None) -> None:
         super().__init__(data, values)
         self.spans = [self._span(span) for span in _list(data["spans"], "spans", 2)]  # of means, and of deviations
-        words = ("full_grad", "value", "prox", *self.operate, *["gossip"] * self.problem.one_matrix)
+        words = ("full_grad", "value", "prox", *self.operate, "perron_mean", *["gossip"] * self.problem.one_matrix)
         self.features = Script(data["features"], self.places, words)
         self.problem.note_calls([self.features])
         _need(("potentials" in data) == bool(self.problem.tau), "potentials go with calls of delay")
@@ -88,6 +88,9 @@ class Rate(Subject):
         _need(self.take == "last" or self.factors == [1], "a mean has the factor 1")
         if self.take == "last":
             self._check_factors()
+        if self.problem.is_directed:  # "slow" in ``steps/directed.py``
+            is_slow = len(self.factors) == 1 and self.factors[0] >= self.problem.fade
+            _need(is_slow, "a directed graph goes with one function, whose factor is at least the fade")
 
     def _span(self, span: object) -> list[Coefficients]:
         return [combination(direction, self.places, "a direction") for direction in _list(span, "spans")]
@@ -245,6 +248,7 @@ class Rate(Subject):
             queues.state_in_flight(run, self.start, (places, end), self.potentials, self.of_storages[count - 1])
         if self.problem.stale:
             fading.state_stale_reads(run, self.start, (places, end), self.of_storages[count - 1])
+        fading.state_directed_calls(run)
         return run.settle(multipliers, "descent")[1]
 
     def settled(self, multipliers: object) -> Settled:

@@ -27,9 +27,9 @@ from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.formats import kind_of
-from verify_rates.proofs_check._checker.steps import fading, masks, operators, queues, squares
+from verify_rates.proofs_check._checker.steps import directed, fading, masks, operators, queues, squares
 from verify_rates.proofs_check._checker.steps.problem import Problem, _present
-from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, WORDS, Script
+from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, ON_DIRECTED_GRAPHS, WORDS, Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
 from verify_rates.proofs_check._checker.steps.summed import Summed, summed_round
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
@@ -89,6 +89,8 @@ class Subject:
             _need(has_all_words, "this format has no call of stale")
             fading.require_equal_rounds(data, self.problem)
             words.append("stale")
+        if self.problem.is_directed:
+            words += ON_DIRECTED_GRAPHS
 
         self.steps = [Script(step, self.places, words) for step in _list(data["steps"], "steps")]
         _need(1 <= len(self.steps) <= MAX_STEPS, f"a round has 1 to {MAX_STEPS} steps")
@@ -98,6 +100,8 @@ class Subject:
             _need(len(step.vectors) == self.places and not step.forms, "a step gives every place, and no form")
         self.problem.note_calls([*self.steps, *self.first_steps])
         self._check_draws_of_steps()
+        if self.problem.is_directed:
+            directed.check_rounds(data, self.problem.directed, self.steps, self.first_steps)
         self.summed: Summed | None = None
         if "summed" in data:
             self.summed = summed_round(data, self.problem, self.steps)

@@ -21,6 +21,10 @@ MEANINGS = {
     "compress_shared": "compress_shared compresses once for all workers.",
     "gossip": "gossip multiplies by the mixing matrix.",
     "new_gossip": "new_gossip multiplies by a new mixing matrix.",
+    "pull": "pull(v, last) multiplies v by the matrix of gossip. Only the proof reads last, its earlier result.",
+    "push": "push(v, last) multiplies v by the matrix of push. Only the proof reads last, its earlier result.",
+    "push_sum": "push_sum(v) adds v to totals from 0, and pushes them and weights from 1. It returns the ratios, "
+    "less the former mean total.",
     "masked": "masked applies the shared mask. The masked mean is left out, since it cancels.",
     "sample": "sample(v, p) draws workers, each with the chance p. It is (1 - p) v for those, and -p v for the others.",
     "same_sample": "same_sample does the same with the workers that were drawn last.",
@@ -59,7 +63,7 @@ class _Listing:
         return [*lines, *self._legend()]
 
     def _start(self) -> str:
-        if "initial" in self.fields:
+        if "initial" in self.fields and "directed" not in self.fields["problem"]:
             return f"Every worker holds {', '.join(self.places)}. The field 'spans' says how they may start."
         starts = zip(self.places, self.fields["start"], strict=True)
         values = (f"{name} = {'x_0' if is_model else 0}" for name, is_model in starts)
@@ -132,6 +136,8 @@ class _Listing:
             return f"operator {name}({', '.join(arguments)})" + ", once for all workers" * is_shared
         if word in ("sample", "same_sample"):
             return self._applied(word, self._vector(argument), *details)
+        if word in ("pull", "push"):
+            return self._applied(word, *map(self._vector, (argument, *details)))
         function, *step_size = details or [0]
         return self._applied(word, self._at(argument, function, *step_size))
 

@@ -28,7 +28,7 @@ from verify_rates.theory._lyapunov.rounds.round_question import rate_question
 from verify_rates.theory._lyapunov.rounds.rounding import DIGITS
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._lyapunov.rounds.summed import summed_question
-from verify_rates.theory._symbolic.assumptions.setting import Setting, Term
+from verify_rates.theory._symbolic.assumptions.setting import Directed, Setting, Term
 from verify_rates.theory._symbolic.scripts.classes import has_outside_functions, objective_of, relations_of, terms_of
 from verify_rates.theory._symbolic.scripts.random_round import Name
 from verify_rates.theory._symbolic.scripts.script import OWN, SAMPLES, Call, Script, Word
@@ -50,6 +50,7 @@ def _question(certificate: Data, method: str | Method | None, measure: Measure |
     hyper = {name: _number(value) for name, value in about["hyper"].items()}
     stated = dict(certificate["problem"])
     downlink = stated.pop("downlink", None)
+    directed = stated.pop("directed", None)
     stated.pop("operators", None)
     stated.pop("tau", None)
     stated.pop("stale", None)
@@ -61,6 +62,8 @@ def _question(certificate: Data, method: str | Method | None, measure: Measure |
     if downlink:
         of_server = {name: _number(value) for name, value in downlink.items()}
         problem["compressor"] = {"uplink": problem["compressor"], "downlink": of_server}
+    if directed:
+        problem["directed"] = Directed(**{name: (fraction(a), fraction(b)) for name, (a, b) in directed.items()})
     problem.pop("picked", None)
     problem |= dict.fromkeys(stated.get("picked", ()), "any")
     is_residual = "of the move" in certificate
@@ -139,6 +142,8 @@ def _problem(setting: Setting) -> Data:
     problem |= {name: str(value) for name, value in optional.items() if value}
     if setting.consensus:
         problem["consensus"] = [str(setting.consensus), str(setting.window)]
+    if setting.directed:
+        problem["directed"] = {name: list(map(str, pair)) for name, pair in setting.directed._asdict().items() if pair}
     if setting.adversary:
         problem["picked"] = ["delays"] * setting.any_delays + ["coins"] * setting.any_coins
     if setting.name != "f":
@@ -214,6 +219,8 @@ def _call(call: Call) -> list[object]:
         return [str(Word.FREE), row[1]]
     if call.word is Word.HAS_GRADIENT:
         return [*row, call.function, _vector(call.more[0])]
+    if call.word in (Word.PULL, Word.PUSH):
+        return [*row, _vector(call.more[0] if call.more else Vec())]
     if call.word in SAMPLES:
         return [*row, str(call.p)]
     if call.word is Word.PROX:

@@ -39,7 +39,7 @@ class Directed:
         return (nx.to_numpy_array(self.links, range(self.n), weight=None).T != 0) | np.eye(self.n, dtype=bool)
 
     @cached_property
-    def _weights(self) -> np.ndarray:
+    def weights(self) -> np.ndarray:
         """Those of the edges, if they add up to 1 at every receiver or at every sender; else equal ones."""
         W = edge_weights(self.links)
         is_positive = W is not None and W.min() >= 0 and W.sum(axis=0).all() and W.sum(axis=1).all()
@@ -51,12 +51,12 @@ class Directed:
     @cached_property
     def members(self) -> np.ndarray:
         """(1, n, n): the matrix of ``gossip``, whose rows add up to 1."""
-        return (self._weights / self._weights.sum(axis=1, keepdims=True))[None]
+        return (self.weights / self.weights.sum(axis=1, keepdims=True))[None]
 
     @cached_property
     def pushes(self) -> np.ndarray:
         """(1, n, n): the matrix of ``push``, whose columns add up to 1."""
-        return (self._weights / self._weights.sum(axis=0, keepdims=True))[None]
+        return (self.weights / self.weights.sum(axis=0, keepdims=True))[None]
 
     def order(self, steps: int, seed: tuple[int, int]) -> np.ndarray:
         """The index of the matrix that a step uses.  It is always 0."""
@@ -80,7 +80,7 @@ class Directed:
     def spectrum(self) -> NoReturn:
         raise Unsupported(
             f"an exact analysis on the directed topology {self.name}: its matrices are not symmetric; "
-            "simulate, timeline and traffic take it"
+            "rate, simulate, timeline and traffic take it"
         )
 
     W = rho = spectrum

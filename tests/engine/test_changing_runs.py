@@ -156,6 +156,6 @@ def test_a_directed_graph_is_timed_by_its_busiest_sender():
     assert vr.timeline("push_sum", topology=hub, **slow_link).seconds_per_step == pytest.approx(3, abs=0.01)
 
 
-def test_exact_analyses_refuse_a_directed_graph():
+def test_a_worst_case_refuses_a_directed_graph():
     with pytest.raises(vr.Unsupported, match="directed topology"):
-        vr.rate("push_pull", {"gamma": 0.1}, mu=0.1, n=6, mixing=UNBALANCED)
+        vr.worst_case("push_pull", {"gamma": 0.1}, steps=2, mu=0.1, n=6, mixing=UNBALANCED)

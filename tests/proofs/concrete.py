@@ -13,8 +13,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.proofs_check._checker.algebra.vectors import BOTH, DEVIATION, MEAN, OWN, Form, added
+from verify_rates.proofs_check._checker.algebra.vectors import BOTH, DEVIATION, MEAN, OWN, Form, added, deviation_of
 from verify_rates.proofs_check._checker.conditions.sums import Run
+from verify_rates.proofs_check._checker.steps.directed import DIRECTED_WORDS
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS, Problem
 from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS, GRADIENTS, MIXINGS, SAMPLES, Script
 from verify_rates.proofs_check._checker.steps.summed import Summed
@@ -71,6 +72,11 @@ def polar(v):
     return (left @ right).reshape(v.shape)
 
 
+def perron_vector(matrix):
+    """The one that the matrix keeps, with the mean 1, as a column."""
+    return WORKERS * np.linalg.matrix_power(matrix, 1024)[:, :1]
+
+
 OPERATORS = {
     "sign": np.sign,
     "normalise": unit,
@@ -111,7 +117,7 @@ class Case:
 
 
 def script_of(calls, vectors=()):
-    return Script({"calls": calls, "vectors": list(vectors), "forms": []}, 2, (*ALL_WORDS, "value"))
+    return Script({"calls": calls, "vectors": list(vectors), "forms": []}, 2, (*ALL_WORDS, "value", "perron_mean"))
 
 
 class Concrete(Run):
@@ -232,6 +238,8 @@ class Concrete(Run):
             self.W = next(self.matrices) if word == "new_gossip" else self.W
             mixed = np.reshape(self.W, (-1, *[1] * DRAWS, WORKERS, WORKERS)) @ x
             self.bind(change, mixed - mean(x))
+        elif word in DIRECTED_WORDS:
+            self._answer_directed(number, word, x, change)
         elif word in SAMPLES:
             self._answer_sample(word, x, step_size, change)
         elif word == "masked":
@@ -271,6 +279,23 @@ class Concrete(Run):
         if self.case.curvature_of_noise:
             return self.signs * (self.case.curvature_of_noise * x + SIGMA)
         return self.signs * SIGMA * unit(self.case.functions[OWN].gradient(x) + 0.01)
+
+    def _answer_directed(self, number, word, x, result):
+        """The case has the matrices of pull and of push.  The checker's own maps U and V get their values too."""
+        R, C = self.case.matrices
+        u, v = perron_vector(R.T), perron_vector(C)
+        concrete = {"pull": R @ x, "push": C @ x, "perron_mean": mean(u * x)}[word]
+        self.bind(deviation_of(result), side_of(concrete, DEVIATION))
+        for checkers, own in ((self.graph.U, lambda d: mean(u * d)), (self.graph.V, lambda s: (v - 1) * s)):
+            for argument, image in checkers.known.values():
+                unknowns = {(side, k) for side in BOTH for k in argument[side]}
+                if not unknowns <= self.known.keys():
+                    break
+                self.bind(image, own(self.of(argument)))
+        self.bind(result, concrete)
+        if of_overlap := self.directed[number].bounds.get(5):
+            (_, off_middle), (_, s) = of_overlap
+            self.bind(off_middle, ((u * v).mean() - float(sum(self.problem.directed.overlap)) / 2) * self.of(s))
 
     def _answer_sample(self, word, x, p, change):
         """One of the three workers is drawn, or each with the probability 1/3."""

@@ -22,6 +22,7 @@ from concrete import (
     in_block,
     inner,
     mean,
+    perron_vector,
     script_of,
     side_of,
 )
@@ -214,6 +215,22 @@ INEXACT += [
     ["require", shared({}), [*ERROR, [c, own({3: "1"})]], [], r, "0"] for c, r in (("-1/4", "=="), ("-1/2", "<="))
 ]
 
+HEARS = np.array([[1.0, 0, 9], [1, 5, 0], [0, 1, 1]])
+PULLS, PUSHES = HEARS / HEARS.sum(1, keepdims=True), HEARS / HEARS.sum(0)
+CHAINED = [["grad", Y], ["pull", Y, shared({})], ["push", own({3: "1"}), shared({})], ["grad", own({4: "1"})]]
+CHAINED += [["pull", own({4: "1", 5: "-1/2"}), own({4: "1"})], ["push", own({5: "1", 6: "1", 3: "-1"}), own({5: "1"})]]
+CHAINED += [["perron_mean", own({7: "1", 2: "1"})]]
+
+
+def of_directed_graph():
+    """Each constant is just above its value, and a gain is that of a single call."""
+    u, v = perron_vector(PULLS.T), perron_vector(PUSHES)
+    centring = np.eye(WORKERS) - 1 / WORKERS
+    pull, push = (np.linalg.norm(centring @ matrix @ centring, 2) for matrix in (PULLS, PUSHES))
+    pairs = {"pull": (pull, u.var()), "push": (push, v.var()), "overlap": ((u * v).mean() - 0.1, (u * v).mean())}
+    return {name: [str(Fraction(c + 1e-6)) for c in pair] for name, pair in pairs.items()}
+
+
 CASES = {
     f"{name}{', one for all' * alike}": of_class(name, alike)
     for name in NAMES
@@ -246,6 +263,7 @@ CASES = {
         NEXT_MATRIX,
         matrices=[mixing_matrix(-1, 0.9), mixing_matrix(0.5, -0.5)],
     ),
+    "a directed graph": strongly_convex({"directed": of_directed_graph()}, CHAINED, matrices=[PULLS, PUSHES]),
     "the max norm": in_norm(["max", "0"], ["sign"], 1 / ENTRIES),
     "the spectral norm": in_norm(["spectral", "2"], ["polar", "2"], 1 / 2),
     "signs without a norm": nonconvex({"d": "4"}, in_norm(None, ["sign"], 1).steps[0]),
@@ -324,6 +342,18 @@ def test_every_condition_is_tried_where_its_sides_are_near():
             nearest[condition] = max(nearest[condition], excess)
     assert nearest.keys() == CONDITIONS.keys() - IN_A_SUM_OF_ROUNDS
     assert not {condition: excess for condition, excess in nearest.items() if excess <= (1 - 4) / (1 + 4)}
+
+
+@pytest.mark.slow
+def test_the_sums_of_a_directed_graph_follow_their_recursions():
+    run = concrete("a directed graph", 0)
+    for matrix, first, second in ((PULLS, 1, 4), (PUSHES, 2, 5)):
+        (_, last), _ = run.directed[first].bounds[0]
+        e, source, _ = run.directed[second].fading[0]
+        before = run.of(last) + run.of(source)
+        assert np.abs(mean(before)).max() < ROUNDING < 0.01 < np.abs(before).max()
+        assert np.abs(run.of(e) - side_of(matrix @ before, DEVIATION)).max() < ROUNDING
+    assert np.abs(run.of(run.directed[5].fading[1].total) - before).max() < ROUNDING
 
 
 NEEDED = [

@@ -395,7 +395,7 @@ TWENTY = {
     "beer": Asked(beer, {"gamma": 0.001}, SMOOTH | {"delta": 0.5, "mixing": 0.5, "zeta2_sup": 1}),
     "page": Asked(page, {"gamma": 0.5}, NOISY),
     "storm": Asked(storm, {"gamma": 0.1}, NOISY),
-    "push_pull": Asked("push_pull", {"gamma": 0.01}, STRONG | {"mixing": "directed_ring"}),
+    "push_pull": Asked("push_pull", {"gamma": 0.01}, STRONG | {"mixing": "directed_ring(chords=3)", "workers": 6}),
     "qg_momentum": Asked(qg_momentum, {"gamma": 0.02}, UNLIKE | {"mixing": 0.5}),
     "async_sgd": Asked("delayed_sgd", {"gamma": 0.05, "tau": 2}, NOISY | {"workers": 1, "delays": "any"}, ONE_DELAY),
     "fedbuff": Asked(fedbuff, {"gamma": 0.01}, UNLIKE | {"sampled": 4, "delays": "any"}, ONE_DELAY),

@@ -145,6 +145,8 @@ def _assumed(name: str, entry: object, statement: PlainData) -> PlainData:
             return {name: [number(low), number(high)]}
         case "consensus", [share, _]:
             return {name: number(share)}
+        case "directed", dict(pairs):
+            return {name: {field: list(map(number, pair)) for field, pair in pairs.items()}}
         case "norm", [norm, _]:
             return {name: norm}
         case "picked", [*picked]:

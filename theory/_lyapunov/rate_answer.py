@@ -31,6 +31,7 @@ from verify_rates.theory._lyapunov.proof.rate_on_quadratics import Disagreement,
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._lyapunov.rounds.copies import start_them_at_the_model
+from verify_rates.theory._lyapunov.rounds.directed_graphs import SHORT_STEPS
 from verify_rates.theory._lyapunov.rounds.round_question import statement_of as statement_of
 from verify_rates.theory._lyapunov.rounds.rounding import at_least
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
@@ -138,6 +139,8 @@ def advice(bounds: Bounds) -> str:
         return f"The workers' functions may differ without limit, which few methods bear. {hint}"
     if bounds.take is Take.LAST and not any(mu > 0 for mu, _ in bounds.round.world().curvatures):
         return str(Hint.STRONG_CONVEXITY)
+    if setting.directed:
+        return f"A smaller step size may have one, since {SHORT_STEPS}."
     if copies := bounds.round.copies:
         return f"A smaller step size may have one. Or perhaps {start_them_at_the_model(bounds.round.method, copies)}."
     return "A smaller step size may have one."

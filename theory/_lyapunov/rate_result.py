@@ -20,6 +20,7 @@ from verify_rates.theory._letters.told import ROOM, UNCHECKED, Brief, with_assum
 from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, Answer, Status
 from verify_rates.theory._lyapunov.proof.rate_choice import rounds_to
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
+from verify_rates.theory._lyapunov.rounds.directed_graphs import SHORT_STEPS
 from verify_rates.theory._lyapunov.rounds.rounding import printed, printed_factor
 from verify_rates.theory._symbolic.assumptions.numbers import as_text
 from verify_rates.theory._symbolic.assumptions.of_operators import CONDITIONAL
@@ -225,6 +226,8 @@ class Rate(Answer, Brief):
             yield "floor", printed(self.floor) + lower + self._reached_by_a_run
         if self.warning:
             yield "warning", self.warning
+        if "directed" in self.statement:
+            yield "step size", SHORT_STEPS
         if self.proof and self.proof.program.round.gains_in_the_long_run:
             yield "long runs", "a large number of rounds, or a low target, may give a lower floor with a larger offset"
         for letter, part in self.floor_parts.items():
@@ -322,6 +325,8 @@ class Rate(Answer, Brief):
     def _exact_factor(self, seconds: float | None) -> Formula:
         if "operators" in self.statement:
             raise Unsupported("a formula for the factor with signs, clipping or other operators")
+        if "graph" in self.statement:
+            raise Unsupported("a formula for the factor on a directed graph")
         if "pl" in self.statement:
             raise Unsupported("a formula for the factor under the PL condition")
         if self.proof and (self.proof.program.round.changes or self.proof.program.round.copies):

@@ -39,7 +39,7 @@ VERIFIED = "a Lyapunov function proves it; worst cases verified its inequalities
 def covers(question: Question, take: Take) -> bool:
     """Whether these searches can answer."""
     setting = question.setting
-    if setting.consensus or setting.adversary or setting.downlink or setting.mask:
+    if setting.consensus or setting.adversary or setting.downlink or setting.mask or setting.is_directed:
         return False
     if setting.random or any(limit is not None for limit in (setting.G2, setting.zeta2_sup, setting.Delta2)):
         return False

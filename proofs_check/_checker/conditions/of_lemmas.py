@@ -66,7 +66,9 @@ def drift(run: Running, k: int) -> Fact:
     return Fact(products, charges={"sigma2": variance * sum(c * b * b for c, b, _ in terms)})
 
 
-@condition("in flight", NUMBER, NUMBER, NUMBER, needs=[IS_IN_FLIGHT], assumes=["tau or delays or stale"])
+@condition(
+    "in flight", NUMBER, NUMBER, NUMBER, needs=[IS_IN_FLIGHT], assumes=["tau or delays or stale or gain or gains"]
+)
 def in_flight(run: Running, queue: int, side: int, number: int) -> Fact:
     """One of the inequalities of ``steps/queues.py`` and ``steps/fading.py``, such as |arrival|^2 <= kappa |item|^2.
 

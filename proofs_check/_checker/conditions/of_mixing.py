@@ -6,6 +6,7 @@ A *deviation* is a worker's vector less the mean over the workers, which W keeps
     symmetry    <W u, v> = <u, W v>                    both calls have one matrix
     norm        |W v|^2 <= |v|^2                       for matrices that change
     window      |P v|^2 <= (1 - p) |v|^2               P is the product of a round's matrices
+    directed    |U d|^2 <= var(u) |d|^2, and others    on a directed graph; ``steps/directed.py`` lists them
 
 For low = -1/2 and high = 1/2, "gossip" says |W v| <= |v|/2.  With one matrix it holds for all combinations of the
 arguments; that is "sector", whose multipliers form a semidefinite matrix.  So do those of "norm" and "window".
@@ -19,16 +20,19 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import cast
 
-from verify_rates.proofs_check._checker.algebra.vectors import DEVIATION, Number, Vector, added
+from verify_rates.proofs_check._checker.algebra.vectors import DEVIATION, Form, Number, Vector, added
 from verify_rates.proofs_check._checker.conditions.declared import (
     BLOCK,
+    NUMBER,
     Fact,
     Hypothesis,
     Product,
     Row,
     call_of,
     condition,
+    fact_of,
 )
+from verify_rates.proofs_check._checker.steps.directed import DIRECTED_WORDS
 from verify_rates.proofs_check._checker.steps.running import Running
 from verify_rates.proofs_check._checker.steps.scripts import MIXINGS
 
@@ -57,6 +61,9 @@ ARE_UNMIXED = Hypothesis(
     lambda row: row.run.closed.keys() >= set(row.calls), "a window needs vectors that no matrix has touched"
 )
 IN_ONE_ROUND = Hypothesis(_lie_in_one_round, "a window lies in one round")
+IS_STATED = Hypothesis(
+    lambda row: row.numbers[1] in row.run.directed[row.calls[0]].bounds, "there is no such condition 'directed' here"
+)
 
 
 def _of_deviations(factor: Number, u: Vector, v: Vector, block: int) -> Product:
@@ -136,3 +143,9 @@ def window(run: Running, first: int, second: int, block: int) -> Fact:
     v, Pv = run.calls[second].argument, run.closed[second].image
     left = 1 - cast(Fraction, run.problem.consensus)
     return Fact([_of_deviations(1, Pu, Pv, block), _of_deviations(-left, u, v, block)])
+
+
+@condition("directed", call_of(*DIRECTED_WORDS), NUMBER, needs=[IS_STATED], assumes=["gains"])
+def directed(run: Running, k: int, number: int) -> Fact:
+    """One of the inequalities of a call on a directed graph that hold in every round."""
+    return fact_of(Form([], run.directed[k].bounds[number]), {})

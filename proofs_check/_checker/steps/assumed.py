@@ -230,6 +230,7 @@ def _of_draws(problem: Problem) -> Iterator[Assumed]:
 
 def _of_mixing(problem: Problem) -> Iterator[Assumed]:
     """The matrices of gossip.  A call assumes that they keep the mean, even if no spectrum is stated."""
+    yield from _of_directed_graph(problem)
     if problem.mixing:
         kind = "one matrix" if problem.one_matrix else "own matrices" if problem.consensus else "any matrices"
         yield _clause("mixing", *cast(list, problem.written["mixing"]), matrices=PARTS[kind])
@@ -242,6 +243,23 @@ def _of_mixing(problem: Problem) -> Iterator[Assumed]:
     if problem.mixing or not problem.words.isdisjoint(MIXINGS):
         fixed = ", and is the same in all steps" if problem.one_matrix else ""
         yield _clause("gossip", fixed="" if problem.consensus else f"{fixed}, and depends on no draw")
+
+
+def _of_directed_graph(problem: Problem) -> Iterator[Assumed]:
+    """The gains and the Perron vectors.  The fading sums begin at 0 only in the usual first state."""
+    fade = problem.written.get("fade")
+    weight = f"{bracketed(fade)}^-j " if fade else ""
+    graph = problem.directed
+    for word, (gain, variance) in graph.matrices.items():
+        yield _clause(word, gain=str(gain), variance=str(variance))
+    if graph.overlap:
+        yield _clause("overlap", low=str(graph.overlap[0]), high=str(graph.overlap[1]))
+    if graph.matrices:
+        yield _clause("gains", weight=weight)
+        yield _clause("usual start")
+    yield from _stated(problem, "gain", weight=weight)
+    if "push_sum" in problem.words:
+        yield _clause("push_sum")
 
 
 def _of_delays(problem: Problem) -> Iterator[Assumed]:

@@ -53,6 +53,13 @@ def fading_sum(total: Vector, term: Vector, gain: Number) -> Squares:
     return [(1, total), (-gain, term)]
 
 
+def state_directed_calls(run: Running) -> None:
+    """Give the run of a descent the sums of ``directed.py``, whose gains the certificate assumes."""
+    for call, answer in run.directed.items():
+        for number, (total, term, gain) in answer.fading.items():
+            run.in_flight[1 + call, TOGETHER, number] = fading_sum(total, term, gain * gain)
+
+
 def require_equal_rounds(data: dict, problem: Problem) -> None:
     """Test the hypothesis "equal rounds" of a certificate with calls of stale."""
     are_equal = data.keys().isdisjoint({"coins", "choices", "first", "initial"}) and not problem.consensus

@@ -22,6 +22,7 @@ from verify_rates.proofs_check._checker.algebra.formulas import Values, value_of
 from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.steps import operators
 from verify_rates.proofs_check._checker.steps.classes import FunctionClass
+from verify_rates.proofs_check._checker.steps.directed import Directed
 from verify_rates.proofs_check._checker.steps.scripts import Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
@@ -78,6 +79,8 @@ ASSUMPTIONS = {
     "L_sample": Assumption(1, lambda c, problem: c >= problem.L, "L_sample is at least L"),
     "tau": Assumption(0, lambda c, _: _is_count(c), "tau is whole, from 1 on"),
     "stale": Assumption(0, lambda c, _: _is_count(c), "the largest age of a stale model is whole, from 1 on"),
+    "gain": Assumption(0),
+    "fade": Assumption(0, lambda c, _: 0 < c <= 1, "fade lies in (0, 1]"),
     "pl": Assumption(
         1, lambda c, problem: c > 0 and not problem.convex, "pl is positive, and needs nonconvex functions"
     ),
@@ -86,7 +89,7 @@ CONSTANTS = ("delta", "omega", "Delta2", "sigma2", "zeta2_star", "zeta2_sup", "G
 ERRORS = tuple(name for name, assumption in ASSUMPTIONS.items() if assumption.is_error)
 COMPRESSORS = ("delta", "omega")  # the constants that bound an error relative to the vector
 NAMING_FIELDS = ("name", "others", "objective")  # optional; the names serve to trace the method again
-OPTIONAL = (*NAMING_FIELDS, *operators.FIELDS, "downlink", "consensus", "picked")
+OPTIONAL = (*NAMING_FIELDS, *operators.FIELDS, "downlink", "consensus", "directed", "picked")
 SMOOTH = ("smooth_strongly_convex", "smooth")
 
 
@@ -222,6 +225,13 @@ class Problem:
             share, _ = _list(data["consensus"], "consensus", 2)  # the second entry serves to trace the method again
             self.consensus = self._number("consensus", share, 0)
             _need(0 < self.consensus <= 1, "consensus lies in (0, 1]")
+        self.directed = Directed(data.get("directed", {}))
+        self.fade = self.constants.get("fade", Fraction(1))
+        self.is_directed = bool(self.directed.matrices) or "gain" in self.constants
+        is_alone = not (self.mixing or self.consensus or self.tau or "stale" in self.constants)
+        _need(
+            is_alone or not self.is_directed, "a directed graph goes with no other matrix, no delay and no stale model"
+        )
 
     def note_calls(self, scripts: Iterable[Script]) -> None:
         """Record the calls of these scripts, since the sentence must state what they assume."""

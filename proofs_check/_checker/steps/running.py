@@ -48,6 +48,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
 from verify_rates.proofs_check._checker.steps import operators
 from verify_rates.proofs_check._checker.steps.assumed import assumed_in
 from verify_rates.proofs_check._checker.steps.classes import FunctionClass
+from verify_rates.proofs_check._checker.steps.directed import DIRECTED_WORDS, Answer, DirectedCalls
 from verify_rates.proofs_check._checker.steps.problem import Problem
 from verify_rates.proofs_check._checker.steps.scripts import GRADIENTS, MIXINGS, SAMPLES, Call, Drift, Script
 from verify_rates.proofs_check._checker.steps.stated import STATING
@@ -132,6 +133,8 @@ class Running:
         self.opened: Opening | None = None  # of this round
         self.window: dict[int, Vector] = {}  # by a call that follows no matrix of the round: its image so far
         self.closed: dict[int, Window] = {}  # the same, once the round has ended
+        self.graph = DirectedCalls(problem.directed, problem.constants.get("gain"), problem.fade, self._mixed_unknown)
+        self.directed: dict[int, Answer] = {}  # by call
 
         # The lemmas
         self.drifts: dict[int, Drifted] = {}  # by call
@@ -333,6 +336,18 @@ class Running:
         self.window = {}
         self.opened = None
 
+    def _mixed_unknown(self, v: Vector, side: int) -> Vector:
+        """A mean or a deviation that the workers' v give together."""
+        return self.unknown(self.past(v), (side,))
+
+    def _on_directed_graph(self, call: Call, read: Reader) -> Vector:
+        """The result of a call of ``directed.py``."""
+        v = read(call.argument)
+        answer = self.graph.result(call.word, v, read(call.last), remembers=call.last != ZERO)
+        self.directed[len(self.calls)] = answer
+        self.calls.append(Made(call.word, v, answer.result))
+        return answer.result
+
     # --- samples: Z v = (b_i - p) v_i, where b_i is 1 if worker i is drawn, and else 0 -------------------------------
 
     def _new_sample(self, p: Number) -> None:
@@ -519,6 +534,8 @@ class Running:
         v = read(call.argument)
         if call.drift:
             return self._summed(call.word, v, call.drift, read)
+        if call.word in DIRECTED_WORDS:
+            return self._on_directed_graph(call, read)
         if call.word in STATING:
             return self._state(call, read)
         if call.operation:

@@ -37,13 +37,16 @@ COMPRESSIONS = ("compress", "compress_shared")
 MIXINGS = ("gossip", "new_gossip")
 SAMPLES = ("sample", "same_sample")
 WORDS = (*GRADIENTS, "prox", *COMPRESSIONS, "masked", *MIXINGS, *SAMPLES)
-ALL_WORDS = (*WORDS, "delay", "stale", "operate", *STATING)  # of a step
+ON_DIRECTED_GRAPHS = ("pull", "push", "push_sum")
+ALL_WORDS = (*WORDS, *ON_DIRECTED_GRAPHS, "delay", "stale", "operate", *STATING)  # of a step
 MAX_PLACES = 200
 DETAILS = {  # the numbers of entries that may follow the argument; other calls have none
     "full_grad": (0, 1),
     "value": (1,),
     "prox": (2,),
     "has_gradient": (2,),
+    "pull": (1,),
+    "push": (1,),
     **dict.fromkeys(SAMPLES, (1,)),
 }
 
@@ -67,6 +70,7 @@ class Call(NamedTuple):
     requirement: Requirement | None = None
     gradient: Vector = ZERO  # of a call of has_gradient
     drift: Drift | None = None  # of a call that stands for local steps; no certificate states one
+    last: Vector = ZERO  # of a call of pull or push: its result in the round before
 
 
 class Script:
@@ -113,6 +117,8 @@ class Script:
             return Call(str(word), vector_of(argument), OWN, fraction(details[0], "p"))
         if word == "has_gradient":
             return Call(word, vector_of(argument), function_of(details[0]), gradient=vector_of(details[1]))
+        if word in ("pull", "push"):
+            return Call(str(word), vector_of(argument), last=vector_of(details[0]))
         step_size = fraction(details[1], "a step size") if word == "prox" else 0
         return Call(str(word), vector_of(argument), function_of(details[0]) if details else OWN, step_size)
 

@@ -195,7 +195,7 @@ class Bounds:
 
     def _settling_before(self, factor: Fraction) -> tuple[Fraction, ...]:
         """The slowest of the fields that settle sooner than this, if there is one.  It only lowers a floor."""
-        if self.round.is_thorough:
+        if self.round.is_thorough or self.round.setting.is_directed:
             return ()
         settling = [1 - _rounded_down(1 - r, 2) for r in self.quadratics.settling if r < 1]
         faster = [r for r in settling if r < factor]

@@ -97,6 +97,9 @@ class QuadraticRound:
             return v / (1 + call.step_size * curvature)
         if call.word in SAMPLES:
             return NOTHING  # its expectation
+        graph = self.round.setting.directed
+        if call.word is Word.PULL and call.more and graph and graph.overlap:  # only a guess, for pushed gradients
+            return call.more[0] + graph.overlap[1] * (v - call.more[0])
         return self.scaling_of(call.word) * v if call.word in COMPRESSIONS else v
 
     def _run(self, steps: Sequence[Script]) -> list[list[Vec]]:

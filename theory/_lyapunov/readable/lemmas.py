@@ -2,7 +2,7 @@
 
 One lets a proof cover every number H of local steps: a round is one step along the mean of its H gradients, whose noise
 has the variance sigma2/H at most.  Another covers every delay tau, by bounding the sum of the messages in flight.
-Others treat stale models, masks, entrywise factors, Adam, and decreasing steps.
+Others treat stale models, directed graphs, masks, entrywise factors, Adam, and decreasing steps.
 
 ``lemmas_of`` chooses those that a round uses, and fills the gaps in their texts, which are marked by @.
 ``of_decreasing_steps`` writes the last one.  Nothing is proved here: the checker tests their hypotheses, and
@@ -88,6 +88,18 @@ STALE = (
     rf"Let ${LEFT_OVER}$ add up what these inequalities leave over, with the certificate's multipliers@discount. "
     rf"Then ${LEFT_OVER}_0 = 0$ and $\mathbb E\,{LEFT_OVER}_k \ge 0$."
 )
+DIRECTED = (
+    r"Lemma (directed graphs). What a call of push or gossip returns is a known part plus a fading sum $e_j$, "
+    r"as in the assumptions. @parts "
+    r"The assumed gains bound the sum of the $\mathbb E\|e_k\|^2$ over all $k < K$@weights. "
+    rf"Let ${LEFT_OVER}$ add up what these inequalities leave over, with the certificate's multipliers@discount. "
+    rf"Then ${LEFT_OVER}_0 = 0$ and $\mathbb E\,{LEFT_OVER}_k \ge 0$. "
+)
+OF_PUSH_SUM = "For push-sum, the known part is the mean total, which moves by the mean of what the workers add."
+OF_PERRON_VECTORS = (
+    "The Perron vectors give the known parts of gossip and of a plain push, "
+    "whose $d_j$ come from the change of the argument since the last result."
+)
 SECOND_STORAGE = (
     rf" Let ${LEFT_OVER}'$ be the same for the multipliers and the factor of $U$'s descent, "
     rf"and add ${LEFT_OVER}' - {LEFT_OVER}$ to the $U$ below."
@@ -153,6 +165,15 @@ def _of_delays(is_mean: bool, may_vary: bool, text: str = IN_FLIGHT) -> str:
     return text.replace("  ", " ")
 
 
+def _of_directed_graph(scripted: ScriptedRound, is_mean: bool) -> str:
+    setting = scripted.setting
+    lemmas = {"G1": OF_PERRON_VECTORS} if setting.directed else {}
+    lemmas |= {"G2": OF_PUSH_SUM} if setting.gain else {}
+    text = DIRECTED.replace("@parts", " ".join(lemmas.values()))
+    text = text.replace("@weights", "" if is_mean else r" with the weights $\rho^{-k}$")
+    return _of_delays(is_mean, False, text) + _reference(*lemmas, "D2")
+
+
 def _of_the_long_run() -> str:
     text = LONG_RUN.replace("@least", f"10^{{{math.log10(LEAST_EPS):.0f}}}")
     return text.replace("@root", str(LARGE_ROOT)).replace("@logarithm", str(LOGARITHM))
@@ -169,6 +190,8 @@ def lemmas_of(scripted: ScriptedRound, take: Take, storages: int = 1, is_for_eve
     if scripted.reads_stale:
         reads = _of_delays(take is not Take.LAST, False, STALE) + SECOND_STORAGE * (storages > 1)
         texts.append(f"{reads} {_reference('W1', 'W2', 'D2')}")
+    if scripted.setting.is_directed:
+        texts.append(_of_directed_graph(scripted, take is not Take.LAST))
     if scripted.setting.mask:
         texts.append(f"{MASK} {_reference('M')}")
     if any(isinstance(operator, Share) for operator, _ in scripted.operators):

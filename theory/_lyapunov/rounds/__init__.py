@@ -11,4 +11,5 @@
     fixed_point.py       CentredRound     the same around a fixed point that holds gradients at x*
 
 ``summed.py`` and ``local_steps.py`` turn H local steps into one.  ``combinations.py`` lists what is refused.
+``directed_graphs.py`` reads a directed topology, with ``gains.py`` and ``directed_steps.py``.
 """

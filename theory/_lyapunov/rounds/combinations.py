@@ -154,6 +154,18 @@ FEATURES = (
         lambda question, _: question.setting.consensus,
     ),
     Feature(
+        "directed graphs",
+        dict.fromkeys((SCHEDULE, LONG, EVERY_H, EVERY_TAU), "their lemma needs equal rounds, each written out"),
+        lambda question, _: question.setting.is_directed,
+        words=(Word.PUSH_SUM,),
+    ),
+    Feature(
+        "a directed graph with a linear rate, or with gossip or push of more than push-sum's totals",
+        {LETTERS: "its search knows the gain of push-sum alone, for a mean over the rounds"},
+        lambda question, _: question.setting.directed or question.setting.fade,
+        words=(Word.PULL, Word.PUSH),
+    ),
+    Feature(
         "graphs that mix only over several rounds",
         {EVERY_H: "its lemma is about one round"},
         lambda question, _: question.setting.window > 1,

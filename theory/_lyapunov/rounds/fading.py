@@ -11,7 +11,7 @@ for convolutions.  The 9 comes from Doob's inequality, and lets an age depend on
 SGD, u is gamma times a gradient, so the first inequality asks for gamma L tau < 1.
 
 ``StaleRound._require_plain_read`` tests the hypotheses, and ``in_flight`` states the inequalities.  The checker has its
-own derivation, in ``_checker/steps/fading.py``.
+own derivation, in ``_checker/steps/fading.py``.  The calls on a directed graph bring their fading sums with them.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ from verify_rates.theory._lyapunov.rounds.combinations import RateKind, require_
 from verify_rates.theory._lyapunov.rounds.in_flight import InFlight, SummedRound
 from verify_rates.theory._symbolic.scripts.random_round import NOTHING, RandomRound, square
 from verify_rates.theory._symbolic.scripts.script import Script, Word, means
-from verify_rates.theory._symbolic.vectors.algebra import Vec
+from verify_rates.theory._symbolic.vectors.algebra import ONE, Vec
 
 BOTH_SIDES = 2  # in the name of a condition on means and deviations together
 MAXIMAL = 9  # the largest partial sum of draws has at most so many times the mean square of the whole sum
@@ -46,7 +46,11 @@ class StaleRound(SummedRound):
 
     @property
     def has_storage(self) -> bool:
-        return super().has_storage or self.reads_stale
+        return super().has_storage or self.reads_stale or self.setting.is_directed
+
+    @property
+    def least_factor(self) -> Fraction:
+        return (self.setting.fade or ONE) if self.setting.is_directed else super().least_factor
 
     @property
     def initial(self) -> Script | None:
@@ -76,6 +80,10 @@ class StaleRound(SummedRound):
         raise RateKind.STALE.refusal("a model that changes both before and after its round calls stale")
 
     def in_flight(self, world: RandomRound, states: Iterable[Sequence[Vec]], kappa: Fraction) -> Iterator[InFlight]:
+        if self.setting.is_directed:
+            for (call, number), (total, term, gain) in world.fading.items():
+                yield fading_sum(1 + call, number, total, term, gain * gain)
+            return
         if not self.reads_stale:
             yield from super().in_flight(world, states, kappa)
             return

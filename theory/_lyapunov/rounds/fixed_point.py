@@ -254,7 +254,9 @@ class CentredRound(ScriptedRound):
         """The places that count in a residual and in a distance to the fixed point.  A splitting's results do not."""
         if self.setting.others or self._may_be_infinite(OWN):
             return self.carried
-        return self.heard | {k for k, starts in enumerate(self.start) if starts}
+        points = {k for k, starts in enumerate(self.start) if starts}
+        of_the_proof = {k for k in points if self.names[k] not in self.question.method.kinds}
+        return (self.heard | points) - of_the_proof
 
     @cached_property
     def measure(self) -> Script:

@@ -17,11 +17,12 @@ from verify_rates.theory._lyapunov.rounds.changing_graphs import (
     spectrum_of_all,
 )
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind, require_covered
+from verify_rates.theory._lyapunov.rounds.directed_graphs import directed_topology, with_graph
 from verify_rates.theory._lyapunov.rounds.masks import require_means_cancel
 from verify_rates.theory._sdp.backends import checked_solver
 from verify_rates.theory._symbolic.assumptions.inputs import with_sample_read
 from verify_rates.theory._symbolic.assumptions.record import Key
-from verify_rates.theory._symbolic.assumptions.table import Analysis, parsed, taken_by
+from verify_rates.theory._symbolic.assumptions.table import OF_DIRECTED_GRAPHS, Analysis, parsed, taken_by
 from verify_rates.theory._symbolic.reachable.reach import period
 from verify_rates.theory._symbolic.scripts.classes import has_corners
 from verify_rates.theory._worst_case.of_calls import told_of_unused
@@ -50,6 +51,10 @@ def round_question(method: str | Method, hyper: Mapping[str, object], problem: M
 
 def rate_question(method: str | Method, hyper: Mapping[str, object], problem: Mapping[str, Any]) -> Question:
     """The same, with the assumptions that only scripts can read."""
+    stated = {name: problem[name] for name in OF_DIRECTED_GRAPHS if name in problem}  # as a certificate does
+    problem = {name: value for name, value in problem.items() if name not in stated}
+    if graph := directed_topology(problem):
+        return with_graph(rate_question(method, hyper, {**problem, "mixing": None, "n": graph.n}), graph)
     if topology := changing_topology(problem):
         problem = {**problem, "mixing": spectrum_of_all(topology), "n": topology.n}
     wide = overshoot(problem) if topology or problem.get("consensus") is not None else None
@@ -63,6 +68,7 @@ def rate_question(method: str | Method, hyper: Mapping[str, object], problem: Ma
     if topology and "gossip" in words:
         arguments["consensus"] = consensus_of(topology, question)
     setting = parsed(question.setting, arguments, question.method.name, words)
+    setting = replace(setting, **stated)
     if setting.consensus or setting.adversary:
         require_covered(RateKind.NUMBERS, replace(question, setting=setting))
     setting = with_sample_read(setting, question.method, question.hyper)

@@ -173,7 +173,17 @@ class ScriptedRound(StaleRound):
         """Where V reads the workers' gradients and values.  The first two points are shared."""
         places = [unshared(v) for v in writer.places]
         x = places[self.model]
-        return [] if self._may_be_infinite(OWN) else [self._centre(places), means(x), x, *self._coming(places)]
+        (centre,) = self._perron_mean(writer) or [self._centre(places)]
+        return [] if self._may_be_infinite(OWN) else [centre, means(x), x, *self._coming(places)]
+
+    def _perron_mean(self, writer: Writer) -> list[Vec]:
+        """The weighted mean of the last gossiped models on a directed graph, if that is not the plain mean."""
+        pull = self.setting.directed and self.setting.directed.pull
+        if not (pull and pull[1]):
+            return []
+        lasts = (v for step in self.steps for call in step.calls if call.word is Word.PULL for v in call.more)
+        models = [writer.places[k] for k in sorted(self.places_in(lasts)) if self.start[k]]
+        return [means(writer._result(Call(Word.PERRON_MEAN, x))) for x in models[:1]]
 
     def _further_features(self, writer: Writer) -> tuple[list[Vec], list[Form]]:
         """More vectors and values."""
@@ -182,6 +192,7 @@ class ScriptedRound(StaleRound):
     def _candidate_features(self) -> Script:
         writer = self._writer()
         fields = self._fields(writer, [unshared(v) for v in writer.places])
+        fields += [centre - means(writer.places[self.model]) for centre in self._perron_mean(writer)]
         points = self._points(writer)
         gradients = [writer.full_grad(point) for point in points]
         values = [Form(f=g.mean) for g in gradients if terms_of(self.setting)[OWN].functions.values]

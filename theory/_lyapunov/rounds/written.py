@@ -35,6 +35,11 @@ from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.adam.moments import with_moments
 from verify_rates.theory._lyapunov.rounds.combinations import EQUAL_STEPS, RateKind, require_covered, require_round
+from verify_rates.theory._lyapunov.rounds.directed_steps import (
+    on_directed_graph,
+    require_one_mixing_step,
+    without_memory,
+)
 from verify_rates.theory._lyapunov.rounds.summed import summed_script, two_paths
 from verify_rates.theory._symbolic.assumptions.setting import Setting
 from verify_rates.theory._symbolic.interpreters.operator_calls import is_function
@@ -141,7 +146,9 @@ class WrittenRound(Places):
 
     @cached_property
     def method(self) -> Method:
-        """The method as the proof reads it.  Its state differs from the user's where it holds Adam's squares."""
+        """The method as the proof reads it.  Its state differs from the user's for Adam, and on a directed graph."""
+        if self.setting.is_directed:
+            return on_directed_graph(self.question, self.tau)
         written = self.question.method
 
         def scratch() -> tuple[Writer, State]:
@@ -332,6 +339,7 @@ class WrittenRound(Places):
         if self.first_rounds > 1 and self.setting.consensus:
             raise Unsupported("a rate with changing matrices, if more than the first round differs from the others")
         self._check_outcomes(count)
+        by_step = [[one._replace(script=without_memory(one.script)) for one in branches] for branches in by_step]
         return [
             Outcome(math.prod((branch.probability for branch in path), start=ONE), [branch.script for branch in path])
             for path in itertools.product(*by_step)
@@ -361,7 +369,9 @@ class WrittenRound(Places):
             if self.keeps_sums:
                 require_round(RateKind.EVERY_TAU, self)
             raise Unsupported("this analysis takes no coins")
-        return [branches[0].script for branches in by_step]
+        steps = [branches[0].script for branches in by_step]
+        require_one_mixing_step(steps, bool(first))
+        return steps
 
     @cached_property
     def outcomes(self) -> list[Outcome]:
@@ -449,7 +459,9 @@ class WrittenRound(Places):
         except AttributeError as missing:
             if missing.obj is not state or missing.name not in self.question.method.kinds:
                 raise
-            raise Unsupported(f"the rate of a measure that reads {missing.name}, which holds squares") from None
+            raise Unsupported(
+                f"the rate of a measure that reads {missing.name}, which holds squares or weights"
+            ) from None
         is_pure = not writer.tosses and all(map(only_reads, writer.calls))
         if not (isinstance(form, Form) and is_pure) or form.const:
             raise Unsupported("the rate of this measure: it must be a sum of gaps and products, without a constant")

@@ -43,7 +43,8 @@ WHOLE = ("H", "tau", "n", "d")
 # Those of these that the text has must be in the sentence.  The others only narrow a theorem, or define its words.
 WITH_CONSTANTS = ("pl", "zeta2_sup", "delta", "Delta2", "omega", "mask", "sigma2", "any coins", "delays", "stale")
 OF_SEVERAL_WORKERS = ("zeta2_sup", "zeta2_star", "mixing")
-IN_THE_RULE = ("functions", "gossip", "tau", "operators", "shares")  # the step says these; "functions" is read apart
+# The step says these; "functions" is read apart.
+IN_THE_RULE = ("functions", "gossip", "push_sum", "tau", "operators", "shares")
 
 Point = Mapping[str, float]
 

@@ -172,6 +172,16 @@ class RateFormula:
     def _about_time(self) -> list[str]:
         return [about_time(self.cut_short)] if self.cut_short else []
 
+    @property
+    def _about_graph(self) -> list[str]:
+        """The value of push-sum's gain on the graph of the question, where the theorem has a letter for it."""
+        data = self.statement.data if self.statement else {}
+        letter = self._required.said.problem.get("gain")
+        if "graph" not in data or not letter:
+            return []
+        value = f" with {letter} = {data['gain']:g}" if letter.isidentifier() else ""
+        return [f"the graph {data['graph']} of {data['n']} workers meets the assumption on push{value}"]
+
     @cached_property
     def _notes(self) -> list[str]:
         return self._kept("notes", self._all_notes)
@@ -199,6 +209,7 @@ class RateFormula:
     @property
     def _warnings(self) -> list[str]:
         notes = [*[self.why] * (not self.certificate), *self._kept("caveats", self._caveats), *self._about_time]
+        notes += self._about_graph
         return [f"{note[0].upper()}{note[1:]}." for note in notes]
 
     def _short(self, lines: int = ROOM) -> str:
@@ -207,7 +218,7 @@ class RateFormula:
     def __str__(self) -> str:
         if self.stated is None:
             return "\n  ".join([f"{self.standing}: {self.why}", *self._about_time])
-        return f"{self.stated.text([*self._notes, *self._about_time])}\n  {self.why}"
+        return f"{self.stated.text([*self._notes, *self._about_graph, *self._about_time])}\n  {self.why}"
 
     def to_dict(self) -> dict[str, object]:
         """Plain data, without the certificate."""
@@ -217,7 +228,7 @@ class RateFormula:
         if self.stated is None:
             return data
         several = self._kept("several", lambda: {str(value): one.to_dict() for value, one in self.several.items()})
-        more = {"empty": bool(why_empty(self.stated)), "notes": self._notes, "several": several}
+        more = {"empty": bool(why_empty(self.stated)), "notes": self._notes + self._about_graph, "several": several}
         return data | self.stated.to_dict() | more
 
     def latex(self, proof: bool | None = None) -> Latex:

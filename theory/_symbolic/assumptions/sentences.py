@@ -415,6 +415,37 @@ def consensus(record: Record) -> Iterator[Sentence]:
         yield clause("consensus", matrix=PARTS["product of a round"].filled(steps=str(steps)), W=r"\mathbf W")
 
 
+def _number(value: float) -> Sentence:
+    return Sentence(as_text(value), f"${as_typed(value)}$")
+
+
+def _weight_in_sums(record: Record) -> Sentence:
+    fade = record.data.get("fade")
+    return Sentence(f"{as_text(fade)}^-j ", rf"{as_typed(fade)}^{{-j}} ") if fade else Sentence("")
+
+
+def directed(record: Record) -> Iterator[Sentence]:
+    """The two matrices of a directed graph."""
+    pairs = record.data.get("directed", {})
+    for name, (first, second) in pairs.items():
+        parts = ("low", "high") if name == "overlap" else ("gain", "variance")
+        yield clause(name, **dict(zip(parts, map(_number, (first, second)), strict=True)))
+    if pairs:
+        yield clause("gains", weight=_weight_in_sums(record))
+
+
+def gain(record: Record) -> Iterator[Sentence]:
+    """That of push-sum."""
+    if "gain" in record.data:
+        yield clause("gain", weight=_weight_in_sums(record))
+
+
+def verified_graph(record: Record) -> Iterator[Sentence]:
+    """The graph that has the constants."""
+    if "graph" in record.data:
+        yield Sentence(f"the graph {record.data['graph']} meets this, as was verified in ball arithmetic")
+
+
 # --- the first state -------------------------------------------------------------------------------------------------
 
 

@@ -35,6 +35,17 @@ class Downlink(NamedTuple):
     omega: Fraction | None
 
 
+class Directed(NamedTuple):
+    """Of the matrices of gossip and of push on a directed graph: the gain, and the variance of the Perron vector.
+
+    ``overlap`` is a range that holds the mean product of these two vectors.  What a step does not need is None.
+    """
+
+    pull: tuple[Fraction, Fraction] | None = None
+    push: tuple[Fraction, Fraction] | None = None
+    overlap: tuple[Fraction, Fraction] | None = None
+
+
 class Term(NamedTuple):
     """A function of a sum: its name, its class and its constants."""
 
@@ -89,6 +100,10 @@ class Setting:
     norm: str | None = None  # "max" or "spectral": the functions are L-smooth in it; only rates use it
     summed: Fraction | None = None  # a round of H steps counts as one, and this is at least 1 - 1/H
     mask: Fraction | None = None  # ``masked`` keeps every entry with at least this probability
+    directed: Directed | None = None
+    gain: Fraction | None = None  # of push-sum on a directed graph
+    fade: Fraction | None = None  # the gains hold for sums with the weights fade^-j; None: with equal weights
+    graph: str | None = None  # the name of the directed graph for which these constants were verified
 
     def __post_init__(self) -> None:
         if self.others:  # a caller may write plain tuples
@@ -136,6 +151,11 @@ class Setting:
     def adversary(self) -> bool:
         """Whether the outcomes of a round are picked, not drawn."""
         return self.any_delays or self.any_coins
+
+    @property
+    def is_directed(self) -> bool:
+        """Whether the workers mix on a directed graph."""
+        return bool(self.directed or self.gain)
 
     @property
     def minimiser(self) -> bool:

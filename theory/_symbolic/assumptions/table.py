@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from inspect import Parameter, signature
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple, TypeVar
 
 from verify_rates._support.docstrings import with_parameters
 from verify_rates.errors import UnknownArgument, Unsupported, UsageError, nearest, whole
@@ -19,10 +19,8 @@ from verify_rates.theory._symbolic.assumptions import sentences as say
 from verify_rates.theory._symbolic.assumptions.letters import Range
 from verify_rates.theory._symbolic.assumptions.record import Draw, Key, Record
 from verify_rates.theory._symbolic.assumptions.sentences import Sentence
+from verify_rates.theory._symbolic.assumptions.setting import Directed, Setting
 from verify_rates.theory._symbolic.vectors.rationals import at_least_zero, finite_number
-
-if TYPE_CHECKING:
-    from verify_rates.theory._symbolic.assumptions.setting import Setting
 
 Function = TypeVar("Function", bound=Callable[..., object])
 
@@ -431,6 +429,10 @@ TABLE = (
         letters=("P", "Q", "R"),
         by_itself=True,
     ),
+    Declared("directed", says=say.directed),
+    Declared("gain", says=say.gain, symbol="T", unit=0, range=Range.RECIPROCAL, letters=("T", "R"), by_itself=True),
+    Declared("fade", unit=0),
+    Declared("graph", says=say.verified_graph),
     Declared("start", says=say.start),
     Declared("initial", says=say.initial),
 )
@@ -438,6 +440,7 @@ TABLE = (
 
 # --- what follows from it --------------------------------------------------------------------------------------------
 
+OF_DIRECTED_GRAPHS = ("directed", "gain", "fade", "graph")  # no arguments; they follow from a topology
 ROWS = {row.name: row for row in TABLE}
 CONSTANTS = {row.name: row for row in TABLE if row.unit is not None}  # of which a theorem in letters may speak
 
@@ -460,12 +463,14 @@ def plain_data(setting: Setting) -> Iterator[tuple[str, object]]:
     if not setting.sampled_means:
         yield Key.OWN_SAMPLE, True
     for row in TABLE:
-        value = getattr(setting, row.key) if row.parse else None
+        value = getattr(setting, row.key) if row.parse or row.name in OF_DIRECTED_GRAPHS else None
         if value is not None and value is not False:
             yield row.key, _plain(value)
 
 
 def _plain(value: object) -> object:
+    if isinstance(value, Directed):
+        return {name: _plain(pair) for name, pair in value._asdict().items() if pair}
     if isinstance(value, tuple):
         return list(map(_plain, value))
     return float(value) if isinstance(value, Fraction) else value

@@ -9,5 +9,6 @@ rate adds up multiples of these.
     products                          expected inner products, and conditions on them
     classes, points                   the conditions of the functions
     matrix_facts, mixing              those of gossip
+    directed                          those of a directed graph
     random_round                      runs a script, and adds those of noise, compressors and samples
 """

@@ -27,8 +27,8 @@ from verify_rates.errors import UsageError
 from verify_rates.theory._symbolic.assumptions.setting import Setting
 from verify_rates.theory._symbolic.interpreters.operator_calls import Unknown
 from verify_rates.theory._symbolic.interpreters.sample import SampleMap
+from verify_rates.theory._symbolic.scripts.directed import DirectedPoints
 from verify_rates.theory._symbolic.scripts.matrix_facts import Mixing
-from verify_rates.theory._symbolic.scripts.mixing import MixedPoints
 from verify_rates.theory._symbolic.scripts.points import Point
 from verify_rates.theory._symbolic.scripts.products import (
     NOTHING,
@@ -46,6 +46,7 @@ from verify_rates.theory._symbolic.scripts.script import (
     FREEING,
     GRADIENTS,
     MIXINGS,
+    ON_DIRECTED_GRAPHS,
     OWN,
     SAMPLES,
     STATING,
@@ -83,7 +84,7 @@ class _Noise(NamedTuple):
     draw: int
 
 
-class RandomRound(MixedPoints):
+class RandomRound(DirectedPoints):
     """Runs scripts, and collects the conditions of their calls."""
 
     def __init__(self, setting: Setting, one_matrix: bool = False) -> None:
@@ -143,6 +144,8 @@ class RandomRound(MixedPoints):
             return self._mixed_by_changing(number, v, is_new=call.word is Word.NEW_GOSSIP)
         if call.word is Word.GOSSIP:
             return self._mixed(number, v)
+        if call.word in (*ON_DIRECTED_GRAPHS, Word.PERRON_MEAN):
+            return self._on_directed_graph(number, call, v)
         if call.word in SAMPLES:
             if call.word is Word.SAMPLE:
                 self.sample = self._new_sample(call.p)
@@ -343,7 +346,7 @@ class RandomRound(MixedPoints):
         points = {
             register: self.point(substituted(call.argument, registers), call.function)
             for register, call in enumerate(script.calls, 1 + len(places))
-            if call.word not in (Word.GOSSIP, Word.OPERATE, Word.PROX)
+            if call.word not in (Word.GOSSIP, Word.PERRON_MEAN, Word.OPERATE, Word.PROX)
         }
         if anchored:
             self.anchors.update(points.values())

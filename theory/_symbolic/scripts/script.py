@@ -56,6 +56,10 @@ class Word(enum.StrEnum):
     MASKED = "masked"  # it gets the deviations; the mean of its result must cancel, so it counts as 0
     GOSSIP = "gossip"
     NEW_GOSSIP = "new_gossip"  # where matrices change: the first call of a step; the later ones have its matrix
+    PULL = "pull"  # gossip on a directed graph; its further argument is its last result
+    PUSH = "push"  # the same for the matrix whose columns add up to 1
+    PUSH_SUM = "push_sum"  # adds its argument to totals and pushes; the ratios to the weights, less the old mean total
+    PERRON_MEAN = "perron_mean"  # the weighted mean that pull keeps
     SAMPLE = "sample"  # ``(b_i - p) v_i``, where b_i is 1 with probability p, and else 0
     SAME_SAMPLE = "same_sample"  # with the b of the last sample
     DELAY = "delay"  # what arrives from a queue that is kept as one sum
@@ -70,6 +74,7 @@ class Word(enum.StrEnum):
 GRADIENTS = (Word.GRAD, Word.SAME_GRAD, Word.FULL_GRAD, Word.LOCAL_GRAD)
 COMPRESSIONS = (Word.COMPRESS, Word.COMPRESS_SHARED)
 MIXINGS = (Word.GOSSIP, Word.NEW_GOSSIP)
+ON_DIRECTED_GRAPHS = (Word.PULL, Word.PUSH, Word.PUSH_SUM)
 SAMPLES = (Word.SAMPLE, Word.SAME_SAMPLE)
 FREEING = (Word.FREE, Word.FREE_GRADIENT)
 STATING = (*FREEING, Word.REQUIRE, Word.HAS_GRADIENT)
