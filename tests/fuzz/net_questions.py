@@ -76,7 +76,7 @@ LOCAL_STEPS = ("local steps", "long round")
 GRAPHS = ("gossip", "changing graphs")
 COINS = ("coins", "any coins")
 OWN_MODELS = (*LOCAL_STEPS, *GRAPHS, *COINS, "mask")  # with these, every worker has its own model
-OF_STEPS = (*STAGES, *GRADIENTS, *OWN_MODELS, "robust", "copy at 0", "twice")
+OF_STEPS = (*STAGES, *GRADIENTS, *OWN_MODELS, "robust", "copy at 0", "twice", "stale")
 
 NONCONVEX = ("nonconvex", "pl")
 CLASSES = ("strongly convex", "convex", *NONCONVEX)
@@ -97,6 +97,7 @@ EXCLUSIVE = (  # a question has at most one feature of each group
     ("delay", "any delays"),
     ("sample", "sampled"),
     *(("robust", name) for name in OWN_MODELS),  # it takes the place of the server's mean
+    *(("stale", name) for name in (*OWN_MODELS, "copy at 0")),  # it reads a shared model
     *((name, "zeta2_star") for name in NONCONVEX),  # they have no x*
     *((name, "G2") for name in ("strongly convex", "pl")),  # no function has both everywhere
 )
@@ -215,6 +216,9 @@ class _Writer:
         if self.has("grad_pair"):
             self.kinds |= {"old": self.kinds["x"], "r": "PerWorker"}
         line = next((line for name, line in GRADIENTS.items() if self.has(name)), "u = vr.grad(w, x)")
+        if self.has("stale"):
+            self.lines.append("y = vr.stale(w, x)")
+            line = line.replace("(w, x", "(w, y").replace("#", "y")
         self.lines.append(line.replace("#", "x" if self.has_own_models else "vr.spread(w, x)"))
 
     def _order(self):

@@ -4,7 +4,9 @@ The referee gets the source of the step and the text of the answer.  It obeys th
 no others.  It imports nothing of the package.
 
 An instance is a row of genes between 0 and 1.  They choose the functions, the start, and what noise, compressors,
-masks, delays and coins do.  Many instances run at once: a vector has the axes (entry, worker, instance, draw).
+masks, delays, ages and coins do.  Many instances run at once: a vector has the axes (entry, worker, instance, draw).
+
+Delays, ages, samples and coins follow the noise wherever the text does not forbid it.
 """
 
 from types import SimpleNamespace
@@ -123,18 +125,28 @@ class Operations:
         self.printed, self.genes, self.functions, self.draws = printed, genes, functions, draws
         self.rng = np.random.default_rng(seed)
         self.sample_size = printed.number("draws # of")
+        self.noise = np.zeros((WORKERS, 1, draws))  # the latest one, with the variance 1
+        self.coming_noise = None  # that of the next gradient, if an adversary has seen it
+        self.models = []  # the arguments of stale, the oldest first
 
     def begin_step(self, t):
         self.t = t
-        dice = self.rng.random((WORKERS, 1, self.draws))
+        if t % self.printed.steps_per_round == 0:
+            self.earlier_noise = self.noise  # of the round before
+        self.dice = dice = self.rng.random((WORKERS, 1, self.draws))
         self.drawn = dice.argsort(0) < self.sample_size if self.sample_size else dice < 0.5
         self.heads = True
 
     def tossed(self):
         """Where the step's coin shows heads."""
         if self.printed.says("fall in any way"):
-            return self.genes[f"coin {self.t % 3}"] > 0.5
+            return (self.genes[f"coin {self.t % 3}"] > 0.5) ^ self._swayed("coin", "but not on the noise or the sample")
         return self.rng.random(self.draws) < 0.5
+
+    def _swayed(self, name, ban):
+        """Where a choice turns into its opposite, because of the latest noise that it may know."""
+        noise = self.earlier_noise if self.printed.says(ban) else self.noise
+        return (self.genes[f"{name} follows the noise"] > 0.5) & (noise.mean(0) > 0)
 
     def _skewed(self, workers):
         """A draw with two values, the mean 0 and the variance 1.  It is one for all unless independence is printed."""
@@ -155,7 +167,14 @@ class Operations:
 
     def grad(self, x):
         g, sigma2 = self.full_grad(x), self.printed.number(r"noise\|\|\^2 <= #")
-        return g + sigma2**0.5 * self._skewed(WORKERS) * self._direction(g, "noise") if sigma2 else g
+        if not sigma2:
+            return g
+        self.noise = self._skewed(WORKERS) if self.coming_noise is None else self.coming_noise
+        self.coming_noise = None
+        if self.sample_size and not self.printed.says("includes the noise that the step has drawn"):
+            ranks = (self.noise + ROUNDING * self.dice).argsort(0).argsort(0)
+            self.drawn = ranks < self.sample_size  # it is still uniform, and independent of the earlier steps
+        return g + sigma2**0.5 * self.noise * self._direction(g, "noise")
 
     def uneven_grad(self, x, count, weight):
         return self.grad(x) * np.where(np.arange(WORKERS) < count, weight, 1)[:, None, None]
@@ -217,8 +236,23 @@ class Operations:
         late = len(queue)
         if self.printed.says("any delay"):
             late = np.round(late * self.genes[f"delay {self.t % 4}"])
+            late = np.where(self._swayed("delay", "but not on the message's noise"), len(queue) - late, late)
         arrived, *under_way = (item + v * (late == k) for k, item in enumerate([*queue, 0]))
         return under_way, arrived
+
+    def stale(self, x):
+        """A worker gets the oldest model, one of a sawtooth, or the one that lies furthest to either side of x."""
+        tau = int(self.printed.hyper["tau"](0)) if self.printed.says("at most tau rounds before") else self.t
+        self.models = [*[self.functions.x0 + 0 * x] * tau, *self.models, x][-tau - 1 :]
+        models = np.stack(self.models)
+        ahead = (models * (x - self.functions.minimiser)).sum(1)
+        if not self.printed.says("but not on the noise at that model"):
+            self.coming_noise = self._skewed(WORKERS)
+            ahead = ahead * np.sign(self.coming_noise)
+        ways = np.stack([self.genes[f"ages {kind}"] for kind in KIND_OF_WORKER])
+        choices = [0, tau - self.t % (tau + 1), ahead.argmin(0)]
+        places = np.select([ways < 0.25, ways < 0.5, ways < 0.75], choices, ahead.argmax(0))
+        return np.take_along_axis(models, places[None, None], axis=0)[0]
 
     # --- nonlinear maps and stated conditions ------------------------------------------------------------------------
 

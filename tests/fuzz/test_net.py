@@ -62,6 +62,8 @@ def test_no_bound_for_any_pair_of_features_is_beaten():
         ("noise, strongly convex", "independent across workers", "equal for all workers"),
         ("contractive, exact, strongly convex", "(1 - 0.8)", "(1 - 0.1)"),
         ("exact, gossip, strongly convex, zeta2_star", "[-0.5, 0.5]", "[-0.9, 0.9]"),
+        ("noise, sampled, strongly convex", ", which includes the noise that the step has drawn so far", ""),
+        ("exact, stale, strongly convex", "at most tau rounds before", "any round before"),
         ("noise, schedule, strongly convex", "noise||^2 <= 1", "noise||^2 <= 4"),
     ],
 )
@@ -74,7 +76,7 @@ def test_the_referee_beats_a_text_that_promises_too_much(features, right, wrong)
 
 # --- every operation has its row -------------------------------------------------------------------------------------
 
-OF_THE_FRAME = {"grad", "spread", "gossip", "masked", "chance"}  # ``_Writer`` puts these around the stages
+OF_THE_FRAME = {"grad", "spread", "gossip", "masked", "chance", "stale"}  # ``_Writer`` puts these around the stages
 READ_AS = {  # a rate reads these as operations of the net
     "push": "gossip",
     "operate": "sign",

@@ -503,6 +503,8 @@ class Running:
         terms = [(c, b, read(still)) for c, b, still in drift.terms]
         inputs = [v, *(still for _, _, still in terms)]
         if word == "local_grad":
+            _need(self._has_gradients(OWN), "a nonsmooth function has no gradient")
+            self.asked.add(self.point(v))
             result, u, noise = self._local_gradients(v, self.unknown(self.joint_past(inputs)), drift.variance)
         else:
             result = u = self.unknown(self.joint_past([*inputs, self.local_mean]))
@@ -518,8 +520,6 @@ class Running:
         The noise is drawn first, and then the index J.  The gradient at x_J is the mean of all exact gradients plus
         that second draw.  ``inputs`` stands for all that the local steps start from.
         """
-        _need(self._has_gradients(OWN), "a nonsmooth function has no gradient")
-        self.asked.add(self.point(x))
         noise = self.draw(inputs) if variance else ZERO
         self.local_mean = self._gradient(added((1, inputs), (1, noise)), OWN)
         pick = self.draw(inputs)

@@ -70,4 +70,4 @@ def sampling(claim: Claim) -> str:
     """The assumption, in the paper's letters."""
     size, n = (in_paper_letters(claim, letter) for letter in ("sampled", "n"))
     drawn = f"a set of the size sampled from the {n} workers" if size == "sampled" else f"{size} of the {n} workers"
-    return f"each step draws {drawn}, uniformly, without replacement and independently of the past"
+    return f"each step draws {drawn}, uniformly, without replacement and independently of the past and of its noise"

@@ -89,7 +89,7 @@ class Setting:
     mean_square: bool = False  # gradients are asked at random points, so the Gram matrices hold expectations
     consensus: Fraction | None = None  # the matrices change; a window of them has E||W v||^2 <= (1 - this) ||v||^2
     window: int = 1  # rounds of the method whose matrices are multiplied for that
-    any_delays: bool = False  # an adversary picks the delay of every message, up to tau
+    any_delays: bool = False  # an adversary picks the delay of every message, up to tau, before its round draws
     any_coins: bool = False  # an adversary picks how the shared coins fall
     d: int | None = None  # the dimension, which bounds the length of a vector of signs
     pl: Fraction | None = None  # ||grad f||^2 >= 2 pl (f - inf f) for the nonconvex mean f; only rates use it

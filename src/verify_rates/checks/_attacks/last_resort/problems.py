@@ -6,7 +6,7 @@ how far its gradient falls after that.  "Flatter" divides the curvature of the s
 how much the two kinds' gradients differ at x*.
 
 ``problem_genes`` lists the genes that the claim's assumptions (its premises) leave free.  ``problem_of`` builds the
-problems of many candidates at once, with their start, noise, compressor, graph and weights.
+problems of many candidates at once, with their start, noise, compressor, graph, weights and ages.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ from numpy import ndarray
 
 from verify_rates.checks._attacks.faces.axes import Axis
 from verify_rates.checks._attacks.last_resort.genes import Gene, Genes, with_digits
-from verify_rates.checks._base.pieces.problem import USUAL, Form, Simple, Small
+from verify_rates.checks._base.pieces.problem import AGES_IN_WORDS, USUAL, Form, Simple, Small
 from verify_rates.checks._by_runs.small.premises import SPREADS, Limits, Premises
 from verify_rates.solvers._sums import Written
 from verify_rates.theory._symbolic.assumptions.classes import get_class
@@ -77,6 +77,8 @@ def problem_genes(premises: Premises, may_differ: bool) -> dict[str, Gene]:
         genes[WEIGHT] = Gene(Axis(1e-3, 1, 1e3))
     if premises.has_graphs:
         genes["the turn"] = SIGN
+    if "stale" in premises.words:
+        genes["the ages"] = Gene(options=list(AGES_IN_WORDS))
     if setting.compressor == "contractive":
         genes["the form"] = Gene(options=(SHRINKS, COIN, OVERSHOOTS, ONE_SIDED, TOP))
     for term in premises.others:
@@ -187,6 +189,7 @@ class _Builder:
     def surroundings(self, x0: ndarray) -> dict[str, ndarray]:
         premises, genes = self.premises, self.genes
         numbers = {name: self.zeros + usual for name, usual in USUAL.items()} | self.compressor()
+        numbers["ages"] = self.gene("the ages")
         if self.gene(NOISY)[0]:
             sigma2 = with_digits(self.high * self.size * genes["the noise"], 2) ** 2
             numbers |= {"sigma2": np.minimum(sigma2, self.values.get("sigma2", math.inf)), "skew": genes["the skew"]}

@@ -235,6 +235,7 @@ class _Search:
             "unequal weights": setting.weights and "weights" not in seen.sources,
             "graphs other than the complete one": premises.mixes and not premises.has_graphs,
             "graphs that change": premises.has_graphs and not setting.one_matrix,
+            "ages that follow the noise": "stale" in premises.words,
             "functions that couple their coordinates": True,
         }
         return Coverage(

@@ -29,7 +29,7 @@ KIND = "small"
 MOST_WORKERS, MOST_COORDINATES = 1024, 128
 OF_COORDINATES = {"knots": (4,), "curvatures": (2, 5), "apart": (), "tilt": (), "x0": ()}  # with their first axes
 USUAL = {"heavier": 1.0, "sigma2": 0.0, "skew": 0.5, "mixing": 0.0, "sent": 1.0, "scale": 1.0, "bias": 0.0}
-USUAL |= {"radius": math.inf}
+USUAL |= {"radius": math.inf, "ages": 0.0}
 
 
 class Form(enum.StrEnum):
@@ -38,6 +38,25 @@ class Form(enum.StrEnum):
     ALL = "all"
     NEGATIVE = "negative"  # it scales only these, so that the errors of noisy workers do not cancel
     TOP = "top-1"
+
+
+class Ages(enum.IntEnum):
+    """How old the stale models are.  They follow no draw, so a claim about any ages up to tau covers them."""
+
+    NONE = 0  # the step reads none
+    OLDEST = 1
+    SAWTOOTH = 2
+    RISING = 3  # on a parabola, it diverges from a shorter step on than any constant age does
+    UNEQUAL = 4
+
+
+PERIODS = {Ages.SAWTOOTH: 1.0, Ages.RISING: 2.5}  # over tau + 1; so often the age falls to 0, and then it rises again
+AGES_IN_WORDS = {
+    Ages.OLDEST: "stale models that are always tau rounds old",
+    Ages.SAWTOOTH: "stale models that are renewed every tau + 1 rounds",
+    Ages.RISING: "stale models whose age rises from 0 to tau and stays there, anew every floor(2.5 (tau + 1)) rounds",
+    Ages.UNEQUAL: "stale models that are tau rounds old at every other worker from the first on, and else new",
+}
 
 
 class Simple(NamedTuple):
@@ -73,6 +92,7 @@ class Small:
     mixing : gossip keeps this share of a worker's deviation from the mean.
     sent, scale, bias, form : the compressor sends each entry with this probability, times the scale, plus the bias.
     radius : no gradient may be taken further out.  Strongly convex functions have bounded gradients only so.
+    ages : one of ``Ages``.
     """
 
     kinds: tuple[int, ...]
@@ -90,6 +110,7 @@ class Small:
     scale: ndarray
     bias: ndarray
     radius: ndarray
+    ages: ndarray
     form: Form = Form.ALL
 
     @property
@@ -137,6 +158,13 @@ class Small:
         """Whether some workers have different functions."""
         return bool(self.functions.zeta2_sup.any())
 
+    def ages_in(self, round_number: int, tau: int) -> ndarray:
+        """Of the workers' stale models, (n, problems)."""
+        ages = np.where((self.ages == Ages.UNEQUAL) & (np.arange(self.n)[:, None] % 2 == 1), 0, tau)
+        for pattern, period in PERIODS.items():
+            ages = np.where(self.ages == pattern, min(round_number % int(period * (tau + 1)), tau), ages)
+        return np.where(self.ages == Ages.NONE, 0, ages)
+
     def gap(self, x: ndarray) -> ndarray:
         further = sum(term.value(x) for term in self.others.values())
         return (self.functions.height(x) + (self.tilt * x + further)).sum(axis=0)
@@ -158,6 +186,7 @@ class Small:
         yield "the noise must have a variance", (self.sigma2 >= 0) & (self.skew > 0) & (self.skew < 1)
         yield "a mixing matrix has no negative entry", (self.mixing <= 1) & (self.mixing * (self.n - 1) >= -1)
         yield "an entry is sent with a probability", (self.sent > 0) & (self.sent <= 1)
+        yield "the ages follow one of the known patterns", np.isin(self.ages, list(Ages))
 
     def compressor_constants(self) -> dict[str, ndarray]:
         """The best constant of each class.  It is 0 for delta, and infinite for the others, outside of the class."""
@@ -209,6 +238,8 @@ class Small:
             parts.append(f"the compressor Q(v) = {message}")
         if mixing := self.mixing.item():
             parts.append(f"gossip that keeps the share {rounded(mixing, 6)} of a worker's deviation from the mean")
+        if pattern := int(self.ages.item()):
+            parts.append(AGES_IN_WORDS[Ages(pattern)])
         return f"{', '.join(parts)}, and x0 = {_numbers(self.x0[:, 0])}"
 
     def _functions_in_words(self) -> str:

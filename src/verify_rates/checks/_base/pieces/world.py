@@ -85,6 +85,8 @@ class SideBySide(ArrayWorld):
         self._coins: list[ndarray] = []
         self._tosses = 0
         self._following = np.ones(self.problem.d, bool)
+        self._models = np.zeros((0, 0))  # a ring of the arguments of stale
+        self._reads = self._tau = 0
 
     def wide(self, numbers: ndarray) -> ndarray:
         """A number for each problem as one for each entry."""
@@ -108,8 +110,12 @@ class SideBySide(ArrayWorld):
     def step(self, method: Method, s: ArrayState, h: NamedTuple) -> ArrayState:
         """Each problem has its own shared coins.  The step is called once for every way in which they have fallen."""
         self._coins, self.taking_part = [], None
+        if self.t == 0:
+            self._reads, self._tau = 0, int(getattr(h, "tau", 0))
         waiting = np.ones(self.problem.d, bool)
         result = self._path(method, s, h, waiting)
+        if self._coins and self._reads:
+            self.refuse("stale", "the search does not run it in a step with shared coins")
         while self._coins and (waiting := waiting & ~self._following).any():
             other = self._path(method, s, h, waiting)
             result = s._make(np.where(self._following, new, old) for new, old in zip(other, result, strict=True))
@@ -222,6 +228,18 @@ class SideBySide(ArrayWorld):
     def spread(self, v: ndarray) -> ndarray:
         self._check("spread", v, 1)
         return v[None].repeat(self.small.n, axis=0)
+
+    def stale(self, x: ndarray) -> ndarray:
+        self._check("stale", x, 1)
+        if self.exact:
+            self.refuse("stale", "use it in a step, not in a measure")
+        newest, size = self._reads, self._tau + 1
+        if not newest:
+            self._models = np.tile(self.small.x0.ravel(), (size, 1))
+        self._models[newest % size] = x
+        self._reads += 1
+        ages = self.wide(self.small.ages_in(newest, self._tau))
+        return np.take_along_axis(self._models, (newest - ages) % size, axis=0)
 
     def gossip(self, v: ndarray) -> ndarray:
         self._check("gossip", v, 2)

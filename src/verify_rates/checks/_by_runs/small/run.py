@@ -174,7 +174,7 @@ class _Run:
     def repeats(self) -> bool:
         method, h = self.job.method, self._hyper(0)
         clock = clock_of(method.program, h)
-        if self.job.schedules or not clock.complete or clock.drifts or clock.turns:
+        if self.job.schedules or not clock.complete or clock.drifts or clock.turns or self.job.problem.ages.any():
             return False
         later = 2 * clock.period * math.ceil(RESTING_STEPS / clock.period)
         steps, self.ends = int(self.ends[0]), self.ends + later

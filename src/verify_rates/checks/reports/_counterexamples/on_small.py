@@ -5,7 +5,7 @@ from __future__ import annotations
 from functools import partial
 
 from verify_rates.checks._base.letters import hyper_of
-from verify_rates.checks._base.pieces.problem import Form, Small
+from verify_rates.checks._base.pieces.problem import PERIODS, Ages, Form, Small
 from verify_rates.checks._by_runs.small.check import Case, case_at
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
 from verify_rates.checks.reports._counterexamples.on_parabolas import FIXED_SAMPLE, OF_A_SAMPLE
@@ -56,6 +56,14 @@ def grad_of(x, of):
     if of.endswith("_i"):
         return g + np.zeros((N_WORKERS, 1))
     return WEIGHTS @ g if g.ndim > x.ndim else g"""
+STALE = """\
+MODELS = []  # the arguments of stale in this run
+
+
+def stale(x):
+    tau, k = hyper(0).tau, len(MODELS)
+    MODELS.append(x)
+    return np.array([MODELS[k - age] if age <= k else X0 for age in ({age} for i in range(N_WORKERS))])"""
 WORDS = {
     "gap": "def gap(x):\n    return sum(gap_of(x, of) for of in [FIRST, *OTHERS])",
     "prox": PROX,
@@ -90,6 +98,7 @@ def _text(case: Case, runs: int, words: set[str]) -> ProblemText:
     gossip = f"(v):\n    return v.mean(axis=0) + {problem.mixing.item()!r} * (v - v.mean(axis=0))"
     own = WORDS | DRAWN | OF_RUNS | {"gossip": f"def gossip{gossip}", "push": f"def push{gossip}"}
     own["compress"] = _compressor(problem)
+    own["stale"] = STALE.format(age=_age(Ages(int(problem.ages.item()))))
     if size:
         own |= OF_A_SAMPLE | {"sample": FIXED_SAMPLE.format(size=size)}
         words = words | {"sample"}
@@ -113,6 +122,13 @@ def _text(case: Case, runs: int, words: set[str]) -> ProblemText:
     draw = f"np.where(rng.random(SLOPE.shape) < {problem.skew.item()!r}, {up!r}, {down!r})"
     parts = ["\n".join(constants), FUNCTIONS, f"def noise():\n    return {draw if up else 0}", *defined(own, words)]
     return ProblemText("\n\n\n".join(parts), runs)
+
+
+def _age(pattern: Ages) -> str:
+    """That of worker i in round k."""
+    if pattern in PERIODS:
+        return f"min(k % int({PERIODS[pattern]} * (tau + 1)), tau)"
+    return {Ages.OLDEST: "tau", Ages.UNEQUAL: "0 if i % 2 else tau"}.get(pattern, "0")
 
 
 def _compressor(problem: Small) -> str:

@@ -259,6 +259,7 @@ def _run(example: Example, problem: str) -> str:
     lines = [
         '"""The left side of the bound in one run.  Of several values, the one with the least mean counts."""',
         f"s = {'State(**START)' if has_start else _start(example)}",
+        "MODELS.clear()" * ("def stale(" in problem),
         before.format(stride=stride_of(example.take, example.method, example.hyper)),
         "for t in range(STEPS):",
         "    h = hyper(t)",
