@@ -95,8 +95,7 @@ def test_the_sentence_says_what_an_age_may_depend_on():
 
 @pytest.mark.slow
 def test_a_proof_does_not_cover_older_models():
-    answer = vr.rate("async_sgd", {"gamma": 1 / 80, "tau": 20}, functions="smooth", sigma2=1, n=1)
-    certificate = certify_rate(answer)
+    certificate = certify_rate("async_sgd", {"gamma": 1 / 80, "tau": 20}, functions="smooth", sigma2=1, n=1)
     confirm_rate(certificate)
     with pytest.raises(Refused, match=NO_PROOF):
         accepted(sealed(certificate, ("problem", "stale", "21")))

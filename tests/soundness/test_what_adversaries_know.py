@@ -4,10 +4,14 @@ Each adversary that a printed assumption allows must stay below the bound.  Each
 so the text has to exclude that one.  All functions are x^2/2, or that plus a slope, and the noise is 1 or -1.
 """
 
+import subprocess
+import sys
+
 import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.checks.reports._counterexamples.written import script_of
 
 pytestmark = pytest.mark.slow
 SEEDS = 32
@@ -149,12 +153,16 @@ def claim(longest):
     )
 
 
-def test_check_refutes_a_step_that_forgets_the_ages():
-    (result,) = vr.check([claim("1/(2*L)")]).results
+def test_check_refutes_a_step_that_forgets_the_ages(tmp_path):
+    forgetful = claim("1/(2*L)")
+    (result,) = vr.check([forgetful]).results
     assert result.verdict.value == "refuted"
     assert "stale models" in result.counterexample
+    (tmp_path / "run.py").write_text(script_of(forgetful, result.check.witness))
+    assert subprocess.run([sys.executable, tmp_path / "run.py"], check=False).returncode == 0
 
 
+@pytest.mark.exhaustive
 def test_check_does_not_refute_a_true_claim():
     (result,) = vr.check([claim("1/(8*L*tau)")]).results
     assert result.verdict.value in ("consistent", "holds")

@@ -45,12 +45,6 @@ class Table(NamedTuple):
     b: vr.Shared
 
 
-class Buffered(NamedTuple):
-    x: vr.PerWorker
-    y: vr.Shared
-    q: vr.SharedQueue
-
-
 class Estimates(NamedTuple):
     x: vr.Shared
     v: vr.PerWorker
@@ -199,17 +193,6 @@ def qg_momentum(s, w, h, t):
     """Lin, Karimireddy, Stich and Jaggi 2021."""
     x = vr.gossip(w, s.x - h.gamma * (h.beta * s.m + vr.grad(w, s.x)))
     return OwnMomenta(x=x, m=h.beta * s.m + (1 - h.beta) * (s.x - x) / h.gamma)
-
-
-@published(Buffered, ("x", "y"), H=2, tau=2, alpha=1.0)
-def fedbuff(s, w, h, t):
-    """Nguyen et al. 2022."""
-    x, y, q = s.x - h.gamma * vr.grad(w, s.x), s.y, s.q
-    if (t + 1) % h.H == 0:
-        q, arrived = vr.delay(w, q, vr.mean(w, x - vr.spread(w, y)))  # over the sampled workers
-        y = y + h.alpha * arrived
-        x = vr.spread(w, y)
-    return Buffered(x=x, y=y, q=q)
 
 
 @published(Estimates, c=1.0)
@@ -381,7 +364,6 @@ STRONG = {"mu": 0.1, "zeta2_star": 1}
 SMOOTH = {"functions": "smooth"}
 NOISY = SMOOTH | {"sigma2": 1}
 UNLIKE = NOISY | {"zeta2_sup": 1}
-ONE_DELAY = "all workers have one delay, and tau bounds it"
 TWENTY = {
     "sampled_fedavg": Asked(sampled_fedavg, {"gamma": 0.025}, STRONG | {"sigma2": 1, "sampled": 4}),
     "feddyn": Asked("feddyn", {"gamma": "1/30", "p": 0.5}, STRONG),
@@ -397,8 +379,8 @@ TWENTY = {
     "storm": Asked(storm, {"gamma": 0.1}, NOISY),
     "push_pull": Asked("push_pull", {"gamma": 0.01}, STRONG | {"mixing": "directed_ring(chords=3)", "workers": 6}),
     "qg_momentum": Asked(qg_momentum, {"gamma": 0.02}, UNLIKE | {"mixing": 0.5}),
-    "async_sgd": Asked("delayed_sgd", {"gamma": 0.05, "tau": 2}, NOISY | {"workers": 1, "delays": "any"}, ONE_DELAY),
-    "fedbuff": Asked(fedbuff, {"gamma": 0.01}, UNLIKE | {"sampled": 4, "delays": "any"}, ONE_DELAY),
+    "async_sgd": Asked("async_sgd", {"gamma": 0.05, "tau": 2}, NOISY | {"workers": 1}, "its step size is constant"),
+    "fedbuff": Asked("fedbuff", {"gamma": 0.01, "H": 2, "tau": 2}, UNLIKE | {"sampled": 4}),
     "clip21": Asked(clip21, {"gamma": 0.05}, SMOOTH),
     "normalised_momentum": Asked(normalised_momentum, {"gamma": 0.01}, NOISY),
     "distributed_lion": Asked(distributed_lion, {"gamma": 0.005}, NOISY | {"zeta2_sup": 0, "d": 10}),
