@@ -215,4 +215,8 @@ def test_planted_faults_are_contradicted(name):
 @pytest.mark.parametrize("name", stored_names())
 def test_no_stored_theorem_raises_an_alarm(name):
     law = law_of_theorem(stored_theorem(name))
-    assert examine(law.method, law, {}).outcome == "consistent"
+    finding = examine(law.method, law, {})
+    if "stale" in stored_theorem(name).said.problem:  # exact second moments know no ages
+        assert finding.outcome == "untested" and "'stale'" in finding.sentence
+    else:
+        assert finding.outcome == "consistent"

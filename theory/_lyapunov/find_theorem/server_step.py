@@ -79,7 +79,9 @@ def with_server_step(theorems: Sequence[Finding], clock: Clock) -> tuple[Sequenc
     if step is None:
         return theorems, {}
     clock = clock.during(Stage.SERVER_STEP).for_letters()
-    if len(theorems[0].sketch.own) >= MAX_OWN or clock.stops():
+    sketch = theorems[0].sketch
+    size = len(sketch.own) + sketch.round.reads_stale  # the lag of stale models enlarges a proof as a parameter does
+    if size >= MAX_OWN or clock.stops():
         return theorems, {step.name: TOO_MANY}
     try:
         return [_widened(one, one.sketch.with_parameter(step, {step.name: step.symbol}), clock) for one in theorems], {}
