@@ -7,13 +7,13 @@ import math
 import re
 import statistics
 from bisect import bisect_left, bisect_right
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 from inspect import Parameter, signature
 from itertools import accumulate, pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 import numpy as np
 
@@ -40,6 +40,7 @@ COLUMNS = (
 QUANTILES = (0.05, 0.25, 0.5, 0.75, 0.95)
 
 GAP = 2.0  # without the column until_s, an interval longer than this many medians is a gap
+SEAM = 0.1  # of an interval of iperf; a shorter pause before the next one is the jitter of its clock
 
 ROUNDING = 1e-12  # relative: moments are sums of at most some thousands of times
 
@@ -63,6 +64,7 @@ class Trace(Plain):
     latency : (m,) seconds.
     period : seconds after which the trace repeats; more than the last of ``times``.
     note : how it was read, where it comes from a file.
+    doubts : what its file leaves open, such as gaps.
 
     Numbers may be fractions: everything is then computed exactly.
 
@@ -77,6 +79,7 @@ class Trace(Plain):
     latency: tuple[Any, ...]
     period: Any
     note: str = field(default="", compare=False)
+    doubts: tuple[str, ...] = field(default=(), compare=False)
 
     def __post_init__(self) -> None:
         if not self.times or not len(self.times) == len(self.bandwidth) == len(self.latency):
@@ -394,53 +397,80 @@ def read_trace(path: str | Path, latency: Any = 0.0, *, gaps: str = "hold") -> T
     raise no_table(file, COLUMNS, "; the output of iperf and mahimahi traces are read too")
 
 
+class _Row(NamedTuple):
+    """``place`` is where a file has it, and ``until`` its end, if the file names one."""
+
+    place: str
+    time: float
+    bandwidth: float
+    latency: float
+    until: float | None
+
+
 def trace_in(file: Text, wait: float, gaps: str) -> Trace | None:
     """The trace in a text; None for a file of another kind."""
     if log := iperf(file) or logs.mahimahi(file):
-        starts, ends, rates = zip(*log.intervals, strict=True)
-        note = f"in all {log.bandwidth:.6g} bit/s: {log.measured}"
-        return Trace(tuple(t - starts[0] for t in starts), rates, (wait,) * len(rates), ends[-1] - starts[0], note)
-    table, path = find_table(file, COLUMNS), file.path
+        trace = _of_rows(list(_rows_of_log(log, file, wait)), gaps)
+        notes = [f"in all {log.bandwidth:.6g} bit/s: {log.measured}", *([trace.note] if trace.doubts else [])]
+        return replace(trace, note="; ".join(notes), doubts=(*trace.doubts, *log.doubts))
+    table = find_table(file, COLUMNS)
     if table is None:
         return None
     ways = 2 if re.search(links.ROUND_TRIP, table.headers.get(LATENCY, "").lower()) else 1
-    found = [
-        (line, (row[TIME], row[BANDWIDTH], row.get(LATENCY, wait * ways) / ways, row.get(UNTIL)))
+    rows = [
+        _Row(
+            f"{file.path}, line {line}", row[TIME], row[BANDWIDTH], row.get(LATENCY, wait * ways) / ways, row.get(UNTIL)
+        )
         for line, row in table.rows
     ]
-    for (_, before), (line, row) in pairwise(found):
-        if row[0] <= before[0]:
+    for before, row in pairwise(rows):
+        if row.time <= before.time:
+            raise UsageError(f"{row.place}: the time {row.time:g} does not come after {before.time:g}; sort the rows.")
+    return _of_rows(rows, gaps)
+
+
+def _rows_of_log(log: logs.MeasuredLink, file: Text, wait: float) -> Iterator[_Row]:
+    """An interval that ends at about the start of the next one ends there."""
+    starts = [start for start, _, _ in log.intervals]
+    for (start, end, rate), then in zip(log.intervals, [*starts[1:], math.inf], strict=True):
+        if then <= start:
             raise UsageError(
-                f"{path}, line {line}: the time {row[0]:g} does not come after {before[0]:g}; sort the rows."
+                f"{file.path}: after {start:g} s, an interval begins at {then:g} s; keep one run of iperf."
             )
-    first, times = found[0][1][0], [row[0] for _, row in found]
+        yield _Row(str(file.path), start, rate, wait, then if then - end < SEAM * (end - start) else end)
+
+
+def _of_rows(found: Sequence[_Row], gaps: str) -> Trace:
+    """From rows in the order of time."""
+    first, times = found[0].time, [row.time for row in found]
     usual = statistics.median_high(b - a for a, b in pairwise(times)) if len(times) > 1 else 1.0
     rows: list[tuple[float, float, float]] = []
     holes = []
-    for (line, (time, rate, waits, until)), then in zip(found, [*times[1:], math.inf], strict=True):
+    for (place, time, rate, waits, until), then in zip(found, [*times[1:], math.inf], strict=True):
         if until is not None and not time < until <= then:
-            raise UsageError(
-                f"{path}, line {line}: until_s must come after {time:g} and not after the next row, not {until:g}."
-            )
+            raise UsageError(f"{place}: until_s must come after {time:g} and not after the next row, not {until:g}.")
         rows.append((time - first, rate, waits))
         end = until if until is not None else time + usual if then - time > GAP * usual else then
         if end < then < math.inf:
-            holes.append((line, end, then))
+            holes.append((place, end, then))
             if gaps == "zero":
                 rows.append((end - first, 0.0, waits))
     if holes and gaps == "error":
-        line, end, then = holes[0]
+        place, end, then = holes[0]
         more = f" ({len(holes)} gaps in all)" if len(holes) > 1 else ""
         raise UsageError(
-            f"{path}, line {line}: nothing is known from {end:g} s to {then:g} s{more}; "
-            "choose gaps='hold' or gaps='zero'."
+            f"{place}: nothing is known from {end:g} s to {then:g} s{more}; choose gaps='hold' or gaps='zero'."
         )
-    last = found[-1][1]
-    kind = "gaps" if last[3] is not None else f"intervals of more than {GAP:g} medians of {usual:g} s"
-    missing = f"{sum(then - end for _, end, then in holes):g} s"
-    note = f"{len(holes)} {kind}, {missing} beyond what is known, are {GAPS[gaps]}" if holes else "no gaps"
+    last = found[-1]
+    period = (last.time + usual if last.until is None else last.until) - first
     moments, bandwidth, latencies = zip(*rows, strict=True)
-    return Trace(moments, bandwidth, latencies, (last[3] if last[3] is not None else last[0] + usual) - first, note)
+    if not holes:
+        return Trace(moments, bandwidth, latencies, period, "no gaps")
+    kind = "gaps" if last.until is not None else f"intervals of more than {GAP:g} medians of {usual:g} s"
+    missing = sum(then - end for _, end, then in holes)
+    note = f"{len(holes)} {kind}, {missing:g} s beyond what is known, are {GAPS[gaps]}"
+    doubt = f"gaps between its rows make up {missing:.4g} s of the trace, and are {GAPS[gaps]}"
+    return Trace(moments, bandwidth, latencies, period, note, (doubt,))
 
 
 def write_trace(path: str | Path, trace: Trace) -> None:

@@ -176,10 +176,10 @@ def _on_the_trace(subjects: Sequence[Subject], wants_bounds: bool) -> Iterator[s
     recording = subjects[0].plan.recording
     assert recording is not None
     adaptive = dict.fromkeys(subject.entry.title for subject in subjects if subject.entry.adapts)
-    missing = ["no bound on the seconds holds while the network changes"] * wants_bounds
+    missing = ["a trace has no bounds, since ours are for a constant network"] * wants_bounds
     missing += [f"the prediction leaves out {in_a_row(list(adaptive))}"] if adaptive else []
     if missing:
-        yield f"Warning: {', and '.join(missing)}"
+        yield f"Warning: {'; '.join(missing)}"
     yield from recording.remarks()
 
 

@@ -23,7 +23,6 @@ from verify_rates.theory._inputs.traces import Trace, read_trace
 STARTS = 16
 GOLDEN = (math.sqrt(5) - 1) / 2  # its multiples spread evenly, however few they are, and follow no period of a trace
 LONGEST = 1e8  # seconds; beyond three years, a float no longer resolves the microseconds of a transfer
-NO_GAPS = "no gaps"
 
 
 @dataclass(frozen=True, repr=False)
@@ -87,8 +86,7 @@ class Recording:
         if facts["zero_share"]:
             share = percent(float(f"{facts['zero_share']:.2g}"))
             yield f"Warning: the link is down {share} of the time; a transfer then waits, and nothing is lost"
-        if trace.note and not trace.note.startswith(NO_GAPS):
-            yield f"Warning: in the trace, {trace.note}"
+        yield from (f"Warning: {doubt.removesuffix('.')}" for doubt in trace.doubts)
         if self.has_given_latency and any(trace.latency):
             own = value_in_words("latency", trace.mean_latency)
             yield f"Warning: the given latency replaces that of the trace, whose mean is {own}"

@@ -42,6 +42,7 @@ from verify_rates.solvers.oracle import Compressor
 from verify_rates.theory._choose.closed_loop import Course, Rule
 
 SHARES_AN_OCTAVE = 16  # among which the rule chooses, down to the least share that tuning has
+SHORT_DELAY = 32  # steps
 BETWEEN = 1.5  # the finer grid has this multiple of each power of 2
 ROUNDING = 1e-9  # relative, of the bits that fit into a step
 
@@ -87,6 +88,13 @@ class Ruled(Subject):
         """The delay and the share have one value each, which ``complete`` replaces."""
         lattice = self.plain.lattice(link).fixing({SHARE: 1.0, DELAY: 0})
         return replace(lattice, costs=self.costs)
+
+    @cached_property
+    def mildest(self) -> Choice:
+        """With the least batch whose delay is short.  A long one would leave all batches without a prediction."""
+        lattice = self.lattice(self.mean_link)
+        choices = [lattice.mildest | {BATCHES: count} for count in lattice.values.get(BATCHES, ())]
+        return next((one for one in choices if self.complete(one)[DELAY] <= SHORT_DELAY), lattice.mildest)
 
     def complete(self, choice: Settings) -> dict[str, float]:
         tau, delta = self.rule(batches_of(choice)).choice(self.mean_link.bandwidth, self.mean_link.latency)

@@ -1,0 +1,186 @@
+"""``compare`` along a recorded trace: its contenders, its answer and its refusals."""
+
+import json
+import math
+from dataclasses import replace
+
+import pytest
+from click.testing import CliRunner
+
+import verify_rates as vr
+from verify_rates._compare.along_trace import _with_faster_points
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.question.entries import entries_of
+from verify_rates._compare.question.recording import recording_of
+from verify_rates.cli import main
+from verify_rates.theory._inputs.traces import constant, periodic
+
+ROWS = "time_s,bandwidth_bit_per_s\n0,4e6\n2,0\n4,1e6\n6,9e6\n16,2e6\n18,3e6\n"  # an outage, and a gap of 8 s
+IPERF = "".join(
+    f"[  5]   {start:.2f}-{start + 1:.2f}   sec  1.00 MBytes  {rate} Mbits/sec\n"
+    for start, rate in ((0, 8), (1, 4), (5, 2), (6.01, 6))
+)
+SMALL = {
+    "problem": "quadratic(d=16, mu=0.2, zeta2_star=0.1)",
+    "compute": "100ms",
+    "size": "200kB",
+    "seeds": 3,
+    "engine": "numpy",
+    "jobs": 1,
+}
+
+
+@pytest.fixture(scope="module")
+def file(tmp_path_factory):
+    path = tmp_path_factory.mktemp("traces") / "link.csv"
+    path.write_text(ROWS)
+    return path
+
+
+@pytest.fixture(scope="module")
+def race(file, tmp_path_factory):
+    folder = tmp_path_factory.mktemp("kept")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("verify_rates._work.kept.folder", lambda: folder)
+        return vr.compare(["gd", "deco_sgd"], trace=file, latency="150ms,350ms", **SMALL)
+
+
+def in_a_line(text):
+    return " ".join(str(text).split())
+
+
+@pytest.mark.parametrize(
+    ("named", "labels"),
+    [
+        (["deco_sgd"], ["deco_sgd", "deco_static", "dd_ef_sgd"]),
+        (["dd_ef_sgd", "deco_sgd", "deco_sgd(every=2)"], ["dd_ef_sgd", "deco_sgd", "deco_sgd(every=2)", "deco_static"]),
+        (
+            ["deco_sgd(objective=additive)", "dd_ef_sgd(tau=2)"],
+            ["deco_sgd(objective=additive)", "dd_ef_sgd(tau=2)", "deco_static(objective=additive)", "dd_ef_sgd"],
+        ),
+    ],
+)
+def test_the_controller_brings_each_static_rival_once(named, labels):
+    entries = entries_of(named, [])
+    assert [entry.label for entry in entries] == labels
+    assert [entry.label for entry in entries if entry.is_in_hindsight] == ["dd_ef_sgd"]
+
+
+@pytest.mark.slow
+def test_the_choice_in_hindsight_is_never_slower_than_the_other_static_ones(race):
+    sgd, adaptive, static, hindsight = (study.points for study in race.studies)
+    for place in range(2):
+        assert hindsight[place].tuned <= min(sgd[place].tuned, static[place].tuned) < math.inf
+    assert [point.tuned_settings["tau"] for point in static] == [3, 5]
+    assert [point.value for point in adaptive] == [0.15, 0.35]
+
+
+@pytest.mark.slow
+def test_the_choice_in_hindsight_adopts_a_faster_one_of_the_rule(race):
+    static, hindsight = race.studies[2:]
+    missed = replace(hindsight, points=[replace(hindsight.points[0], tuned=1e9), hindsight.points[1]])
+    first, second = _with_faster_points(missed, static).points
+    assert (first.tuned, first.tuned_settings) == (static.points[0].tuned, static.points[0].tuned_settings)
+    assert second == hindsight.points[1]
+
+
+@pytest.mark.slow
+def test_exact_gradients_still_get_the_interval_of_the_starts(race):
+    for point in (point for study in race.studies for point in study.points):
+        assert point.tuned_low < point.tuned < point.tuned_high
+
+
+@pytest.mark.slow
+def test_the_short_answer_says_what_was_made_of_the_trace(race):
+    lines = str(race).splitlines()
+    assert len(lines) < 25 and max(map(len, lines)) <= 100
+    for words in (
+        "a trace has no bounds, since ours are for a constant network; the prediction leaves out DeCo-SGD",
+        "the link is down 10 % of the time; a transfer then waits",
+        "gaps between its rows make up 8 s of the trace, and are held",
+        "the trace link.csv (the bandwidth shown is its mean; it starts again after 20 s)",
+    ):
+        assert words in in_a_line(race)
+    assert race.fixed == {"bandwidth": pytest.approx(5.5e6)}
+
+
+@pytest.mark.slow
+def test_only_the_static_choices_have_a_prediction_and_none_has_a_bound(race):
+    assert [math.isfinite(study.points[0].predicted) for study in race.studies] == [True, False, True, True]
+    assert all(math.isnan(point.bound) for study in race.studies for point in study.points)
+
+
+@pytest.mark.slow
+def test_the_result_is_stored_drawn_and_reported(race, tmp_path):
+    again = Comparison.from_dict(json.loads(race.to_json()))
+    assert again.details() == race.details()
+    assert "DeCo-SGD" in vr.write_html(again, tmp_path / "race.html").read_text(encoding="utf-8")
+
+
+@pytest.mark.slow
+def test_a_constant_trace_gives_the_time_of_its_link():
+    on_link = vr.compare("gd", latency="50ms", bandwidth="8Mbit/s", worst_case=False, **SMALL)
+    on_trace = vr.compare("gd", trace=constant("8Mbit/s", "50ms"), **SMALL)
+    assert on_trace.studies[0].points[0].tuned == pytest.approx(on_link.studies[0].points[0].tuned)
+
+
+@pytest.mark.slow
+def test_kept_runs_belong_to_one_trace():
+    """Both have the same mean."""
+    traces = [periodic(high, low, "6s", latency="150ms") for high, low in (("5Mbit/s",) * 2, ("9Mbit/s", "1Mbit/s"))]
+    calm, rough = (vr.compare("deco_sgd", trace=trace, **SMALL).studies[0] for trace in traces)
+    assert calm.traces[0].error != rough.traces[0].error
+
+
+@pytest.mark.slow
+def test_the_command_scales_the_trace_and_takes_its_gaps_as_outages(file):
+    options = [f"--{name}={value}" for name, value in SMALL.items()]
+    network = ["--trace", str(file), "--gaps", "zero", "--bandwidth", "1Gbit/s", "--latency", "10ms"]
+    done = CliRunner().invoke(main, ["compare", "gd", *options, *network])
+    assert done.exit_code == 0
+    for words in ("the link is down 50 %", "are taken as outages", "scaled to the bandwidth shown"):
+        assert words in in_a_line(done.output)
+
+
+def test_a_given_latency_replaces_that_of_the_trace_with_a_warning():
+    recording = recording_of(constant("8Mbit/s", "50ms"), None, "1s", None)
+    assert any("replaces that of the trace, whose mean is 50 ms" in remark for remark in recording.remarks())
+
+
+def test_the_gaps_of_iperf_follow_the_rule_too(tmp_path):
+    file = tmp_path / "iperf.txt"
+    file.write_text(IPERF)
+    assert vr.read_trace(file).bandwidth == (8e6, 4e6, 2e6, 6e6)
+    assert vr.read_trace(file).doubts == (
+        "gaps between its rows make up 3 s of the trace, and are held at the values before",
+    )
+    assert vr.read_trace(file, gaps="zero").bandwidth == (8e6, 4e6, 0, 2e6, 6e6)
+    with pytest.raises(vr.UsageError, match="nothing is known from 2 s to 5 s"):
+        vr.read_trace(file, gaps="error")
+
+
+@pytest.mark.parametrize(
+    ("methods", "changed", "cause"),
+    [
+        ("deco_sgd", {"trace": None}, "give a trace"),
+        ("gd", {"trace": None, "gaps": "zero"}, "gaps says how the file"),
+        ("gd", {"gaps": "error"}, "line 5: nothing is known from 8 s to 16 s"),
+        ("gd", {"trace": ["a.csv", "b.csv"]}, "trace is one file"),
+        ("gd", {"trace": vr.outage("1Gbit/s", "1s", "5s")}, "runs start all over a trace"),
+        ("gd", {"rates": True}, "constant network"),
+        ("gd", {"compute": "lognormal(mean=10ms, sigma=1)"}, "random compute times"),
+        ("async_sgd", {}, "do not wait"),
+        ("deco_sgd", {"collective": "ring"}, "one transfer a step"),
+        ("deco_sgd", {"delta": 0.5}, "chooses the share itself"),
+        ("deco_sgd", {"compressor": "scaled_sign"}, "chooses the share itself"),
+        ("deco_sgd", {"predict_only": True}, "needs runs"),
+        ("deco_sgd(tau=2)", {}, "chosen for you"),
+        ("deco_sgd(every=0)", {}, "from 1 on"),
+        ("deco_static(every=2)", {}, "option of deco_static"),
+        ("deco_sgd(objective=phi_C)", {}, "objective"),
+    ],
+)
+def test_what_a_trace_cannot_time_is_refused_in_one_sentence(file, methods, changed, cause):
+    with pytest.raises(vr.UsageError, match=cause) as refusal:
+        vr.compare(methods, **{**SMALL, "trace": file, "latency": "10ms", **changed})
+    assert "\n" not in str(refusal.value)
