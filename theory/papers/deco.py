@@ -72,7 +72,7 @@ def _along(name: str) -> Race:
 EXPERIMENT = Experiment(
     headline="Fitting the delay and the compression to the network makes training up to 5.07 times faster than "
     "distributed SGD, and 1.37 times faster than a static choice of them.",
-    needs="a high latency, and a low bandwidth that varies",
+    needs="a high latency and little bandwidth",
     races=(
         Race(
             "a logistic regression with unlike workers",
@@ -102,16 +102,17 @@ EXPERIMENT = Experiment(
     "choice is the one for 200 ms and 500 Mbit/s. The paper's network changes during a run, so the regression also "
     "runs along both recorded traces that the repository has, from the FCC and from Riiser et al. (MMSys 2013). Each "
     "is scaled to a mean of 500 Mbit/s. There the controller chooses anew every ten steps, from its finished "
-    "transfers, and minimises the factor of deco.3. The intervals include 16 starts in the trace. We fixed all this "
-    "before the first run on a trace with this task. We have read the paper's abstracts, and only recall its rule.",
+    "transfers, and minimises the factor of deco.3. The intervals include 16 starts in the trace. We fixed these two "
+    "races before their first run. We have read the paper's abstracts, and only recall its rule.",
     hindsight="In a first run on constant networks, two shares had been rounded up, so that their messages did not "
     "fit into a step. We rounded them down, which is one entry less.",
     finding="The gain over SGD appears on both tasks, and a smaller one stays when SGD gets its best batch. "
     "Adapting during a run shows no clear gain over a static choice. On broadband, the controller ties with both "
     "static choices. On the bus, where the bandwidth varies more, it leads its own choice for the mean at the higher "
     "latency, by about the paper's factor. But their intervals overlap, and it ties with the best static choice in "
-    "hindsight. That choice simply sends less, which costs this task few steps. The controller gets there without "
-    "knowing the trace beforehand. On constant networks, the rule does as well on the regression as tuning by runs, "
+    "hindsight. That choice simply sends less, which costs this task few steps. The controller needs no such "
+    "search, though its step size was tuned on the trace too. "
+    "On constant networks, the rule does as well on the regression as tuning by runs, "
     "and it beats the static choice once the latency grows. On the language model, the longer delay costs as much in "
     "steps as it saves in waiting, so the rule beats the static choice only on the thinnest link. Compression adds "
     "almost no steps to those that the delay costs.",
