@@ -26,11 +26,13 @@ class Assumption:
     ----------
     name : of the constant, as it was typed.
     keywords : the formula of each further constant, in our letters.
+    kind : 1 or 2 if it holds for each worker of that kind, and 0 if it holds in the mean over all workers.
     """
 
     name: str
     function: Callable[..., object]
     keywords: Mapping[str, str]
+    kind: int = 0
 
     @property
     def letters(self) -> set[str]:
@@ -44,7 +46,8 @@ class Assumption:
         'max(x, B=2) <= G2 = 3 at every x'
         """
         arguments = "".join(f", {name}={value}" for name, value in keywords.items())
-        return f"{self.function.__name__}(x{arguments}) <= {constant} at every x"
+        workers = ", for each worker" * bool(self.kind)
+        return f"{self.function.__name__}(x{arguments}) <= {constant} at every x{workers}"
 
 
 def keywords_of(function: Callable[..., object]) -> list[str]:

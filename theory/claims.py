@@ -37,6 +37,18 @@ from verify_rates.theory._letters.printed import (
     name_of_the_accuracy,
     with_the_accuracy,
 )
+from verify_rates.theory._letters.workers import (
+    DEFINED,
+    Calls,
+    factors_in,
+    has_worker_letters,
+    is_of_each_worker,
+    of_kind,
+    worker_letters,
+)
+from verify_rates.theory._letters.workers import (
+    KINDS as KINDS_OF_WORKERS,
+)
 from verify_rates.theory._sums import _warn_of_dropped_constants, classes_of, letters_in_sum
 from verify_rates.theory._symbolic.assumptions.classes import class_names
 from verify_rates.theory.sources import Erratum, Reading, Source
@@ -214,6 +226,7 @@ class Claim(Typeset):
     bound : text of an expression in the standard symbols (``theory._letters.symbols``); ``N`` is the number of steps.
         ``O(...)`` and C, C1 to C4 are unknown constants; the check then says how large they must be.
         ``Õ(...)``, or ``Otilde(...)``, also hides logarithms.
+        A constant of each worker stands in a call such as ``mean(L_i)``, ``Max(zeta_i)`` or ``sum(w_i*sigma_i**2)``.
     lets : definitions, in order, of further symbols or of hyper-parameters (for example the step size).
         ``Θ(...)``, or ``Theta(...)``, stands for a suitable multiple.
     when : conditions; a parameter point that violates one is not part of the claim.  With ``check`` they are about its
@@ -251,7 +264,8 @@ class Claim(Typeset):
         in our notation, and a report shows them as they were typed.
     assume : the paper's own assumptions, such as ``{"tau2": spread}``.  The constant ``tau2`` bounds ``spread(x, w)``
         at every x, and formulas may use it.  The function is written like a measure, and may take further constants as
-        keywords.  Such a claim is searched, and takes no ``grid`` and no ``runs``.
+        keywords.  Under a name such as ``tau2_i``, each worker has its own constant.
+        Such a claim is searched, and takes no ``grid`` and no ``runs``.
     steps : for a theorem that counts steps: for every ``eps``, the measure is at most ``eps`` after so many.
         It may say what is counted, as in ``"T >= 4*L*F0/eps"`` with ``letters={"T": "N/H"}``.
         If the theorem reaches ``eps**2``, give that as the ``bound``.
@@ -311,15 +325,22 @@ class Claim(Typeset):
 
     @property
     def own_constants(self) -> set[str]:
-        """The letters that the claim has beside the standard ones: those of its assumptions and of its weights."""
+        """The letters that the claim has beside the standard ones: those of its assumptions and of its workers."""
         keywords = {name for assumption in self.assume.values() for name in assumption.letters}
-        return {*self.assume, *keywords.difference(LETTERS), *WEIGHT_LETTERS * self.setting.weights}
+        return {*self.assume, *keywords.difference(LETTERS), *self.exact_letters}
+
+    @property
+    def exact_letters(self) -> frozenset[str]:
+        """The letters that say how the workers of a problem differ.  They are no limits, but have exact values."""
+        return factors_in(tuple(self.lets.values())).union(WEIGHT_LETTERS * self.setting.weights)
 
     @property
     def only_searched(self) -> str:
         """Why worst cases, proofs and listed runs do not apply; empty if they do."""
         if self.assume:
             return "worst cases and proofs do not know an assumption of your own"
+        if f"{DEFINED}1" in self.lets:
+            return "worst cases and proofs give all workers the same constants"
         return "worst cases and proofs need workers of equal weight" if self.setting.weights else ""
 
     @staticmethod
@@ -413,7 +434,10 @@ class Claim(Typeset):
         kept = {name: given for name, given in self.assume.items() if name not in functions}
         for name, function in functions.items():
             keywords = {keyword: self._formula_of(keyword) for keyword in keywords_of(function)}
-            kept[self.letters.get(name, name)] = Assumption(name, function, keywords)
+            if is_of_each_worker(name):
+                kept |= {of_kind(name, kind): Assumption(name, function, keywords, kind) for kind in KINDS_OF_WORKERS}
+            else:
+                kept[self.letters.get(name, name)] = Assumption(name, function, keywords)
         object.__setattr__(self, "assume", kept)
         if self.only_searched and (self.grid or self.runs or self.families or self.check):
             raise UsageError(f"{self.only_searched}, so it is searched; leave out grid, runs, families and check.")
@@ -446,10 +470,13 @@ class Claim(Typeset):
         every_text = printed.texts._replace(when=(*printed.texts.when, *printed.further))
         aliases = aliases_of(self.method, every_text, letters, listed)
         has_remainder = any("%" in str(condition) for condition in self.when)
-        if not (letters or aliases or has_remainder or is_printed or own_constants(typed, {})):
+        is_own = letters or aliases or has_worker_letters(typed) or own_constants(typed, {})
+        if not (is_own or has_remainder or is_printed):
             return
         parameters = get_method(self.method).hyper._fields if self.method else ()
         own = translated(printed.texts, letters, parameters, aliases, printed.further)
+        Calls(self.assume, parameters, self.setting.noise).define_in(own, printed.further)
+        self._require_worker_letters(worker_letters(own))
         exists = printed.completed(own, [aliases.get(name, name) for name in parameters]) if is_printed else {}
         if (self.steps or exists or own.quantifiers.limits) and (listed or self.families or self.relation != "<="):
             raise UsageError(
@@ -460,6 +487,16 @@ class Claim(Typeset):
             fields[name] = tuple(point_in_our_letters(point, own) for point in getattr(self, name))
         for name, value in fields.items():
             object.__setattr__(self, name, value)
+
+    def _require_worker_letters(self, letters: Iterable[str]) -> None:
+        """Each must describe something that the setting has."""
+        setting, used = self.setting, set(letters) - self.assume.keys()
+        for kind, letter in COMPRESSORS.items():
+            if f"{letter}_i" in used and setting.compressor != kind:
+                raise UsageError(f"{letter}_i is a constant of a compressor; write compressor='{kind}' in its Setting.")
+        for letter in sorted({"L", "mu"} & setting.letters):
+            if f"{letter}_i" in used and str(setting.terms[0].options.get(letter)) != letter:
+                raise UsageError(f"{letter}_i is about the first function of the sum, whose constant is not {letter}.")
 
 
 def _has_text(run: object) -> bool:

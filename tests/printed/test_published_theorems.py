@@ -65,8 +65,8 @@ def checked(source, **fields):
     return vr.check([vr.Claim("theirs.1", "A published theorem.", source=source, **fields)], jobs=1)["theirs.1"]
 
 
-def test_a_count_for_all_diminishing_step_sizes_does_not_pass():
-    """It is false for a = 1, but the longest run needs a constant below 100, which refutes nothing."""
+def test_a_count_for_all_diminishing_step_sizes_is_refuted():
+    """With a = 1 and the slope 1/(2 log N), the gap stays at 1/(4 log N), so C must exceed sqrt(N)/(4 log N)."""
     result = checked(
         "PMLR 286, ibrahim25a, Theorem 2",
         method=vr.method(state=OneModel, hyper=Step)(server_subgradient),
@@ -77,8 +77,8 @@ def test_a_count_for_all_diminishing_step_sizes_does_not_pass():
         when=("0 < a <= 1",),
         setting=vr.Setting("convex_lipschitz", per_worker=True, weights=True),
     )
-    assert result.verdict is Verdict.INCONCLUSIVE
-    assert "no C seems to work" in result.message
+    assert result.verdict is Verdict.REFUTED
+    assert result.witness["point"]["N"] > 10**7
 
 
 def test_a_count_for_constant_local_steps_is_refuted():

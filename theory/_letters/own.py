@@ -73,11 +73,15 @@ class OwnLetters(dict[str, str]):
     aliases: Mapping[str, str] = {}  # those of them that are the method's own names of its parameters
     meanings: Mapping[str, str] = {}  # of the letters and of the paper's constants
     quantifiers = Quantifiers()
+    over_workers: Mapping[str, str] = {}  # calls such as mean(L_i), each with the name of its definition
     steps = ""  # the count that ``ours`` was made from
 
     def in_ours(self, text: str) -> str:
         """A further formula of the paper."""
-        return _written_out(text, self.meanings)
+        text = _written_out(text, self.meanings)
+        for call, name in self.over_workers.items():
+            text = text.replace(call, name)
+        return text
 
 
 def own_constants(texts: Texts, letters: Mapping[str, str]) -> set[str]:

@@ -261,7 +261,7 @@ class Ordinary:
                 constant = self._new_constant(name, "{} > 0")
                 self.orders.append(constant)
                 has_operator = text[: found.start()].rstrip().endswith(("/", "**"))
-                argument, rest = _argument_and_rest(text, found.end())
+                argument, rest = argument_and_rest(text, found.end())
                 product = f"{constant}*({argument})"
                 is_whole = not (has_operator or rest.lstrip().startswith("**"))
                 text = text[: found.start()] + (product if is_whole else f"({product})") + rest
@@ -345,7 +345,7 @@ class Ordinary:
     def _write_out_logarithms(self) -> None:
         hidden = []
         while found := WITH_LOGS.search(self.bound):
-            argument, rest = _argument_and_rest(self.bound, found.end())
+            argument, rest = argument_and_rest(self.bound, found.end())
             hidden.append(argument)
             self.bound = f"{self.bound[: found.start()]}O({LOGS}*({argument})){rest}"
         if hidden:
@@ -379,11 +379,11 @@ def _as_one_factor(text: str) -> str:
     >>> _as_one_factor("N"), _as_one_factor("(N/H)"), _as_one_factor("(N/H)*(n)")
     ('N', '(N/H)', '((N/H)*(n))')
     """
-    has_brackets = text.startswith("(") and not _argument_and_rest(text, 1)[1]
+    has_brackets = text.startswith("(") and not argument_and_rest(text, 1)[1]
     return text if text.isidentifier() or has_brackets else f"({text})"
 
 
-def _argument_and_rest(text: str, start: int) -> tuple[str, str]:
+def argument_and_rest(text: str, start: int) -> tuple[str, str]:
     """The text up to the bracket that closes the one before ``start``, and the text after that bracket."""
     depth = 1
     for place in range(start, len(text)):

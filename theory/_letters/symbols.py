@@ -25,6 +25,7 @@ MAX_DEPTH = 80  # nesting of one expression
 MAX_EXPONENT = 1000  # of a power of numbers; symbolic exponents are evaluated in floating point and need no limit
 MAX_BITS = 12_000  # of a number in text: below the 4300 digits that Python prints
 MAX_TERMS = 20  # arguments of Max and Min, which SymPy compares pairwise
+OVER_WORKERS = ("mean", "sum", "Max", "Min")  # with one argument, in a claim as it was typed
 DIGITS = 40  # first working precision of `number`; doubled until two precisions agree
 
 
@@ -82,12 +83,22 @@ class _Own(ast.Name):
     """A letter of a paper or of a method, which means nothing here."""
 
 
+class _OverWorkers(ast.Call):
+    """A mean, a sum, a maximum or a minimum over the workers."""
+
+
+def _over_workers(node: ast.Call, text: str, depth: int) -> sp.Expr:
+    return sp.Function(f"{ast.unparse(node.func).lower()}_i")(_convert(node.args[0], text, depth))
+
+
 def _as_typed(text: str, own: Collection[str]) -> sp.Basic:
     """A formula or a condition that may have these letters too.  It serves only to be typeset."""
     root = _tree(text)
     for node in ast.walk(root):
         if isinstance(node, ast.Name) and node.id in own:
             node.__class__ = _Own
+        elif isinstance(node, ast.Call) and len(node.args) == 1 and ast.unparse(node.func) in OVER_WORKERS:
+            node.__class__ = _OverWorkers
     return _condition(root, text) if isinstance(root, (ast.Compare, ast.BoolOp)) else _convert(root, text, 0)
 
 
@@ -236,6 +247,7 @@ _RULES: dict[type, Callable[[Any, str, int], sp.Expr]] = {
     ast.UnaryOp: _unary,
     ast.BinOp: _binary,
     ast.Call: _call,
+    _OverWorkers: _over_workers,
 }
 _NAMES = {
     ast.Attribute: "an attribute",

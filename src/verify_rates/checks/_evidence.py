@@ -10,10 +10,12 @@ from __future__ import annotations
 
 import math
 import time
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from verify_rates._support.later import later
+from verify_rates.checks._base.allowance import ADVICE, CUT_SHORT, SECONDS, Allowance, OutOfWork, allowed
 from verify_rates.checks._base.meanings import shared, unused, without_start
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, judge, kinds_in_words, outcome, undecided
@@ -59,16 +61,36 @@ SUITES = {"quick": Suite(trials=40, searches=24), "full": Suite(trials=400, sear
 def examined(claim: Claim, settings: Json) -> Result:
     """The verdict on a claim, with its evidence."""
     began = time.perf_counter()
+    is_built_in = claims().get(claim.id) == claim
+    with allowed(math.inf if is_built_in else SECONDS[settings["suite"]]) as allowance:
+        result = _judged(claim, settings, allowance)
+        result = _controlled(_for_all_parameters(result, settings["suite"], allowance))
+        return replace(result, question=_question(result, settings), seconds=time.perf_counter() - began)
+
+
+def _judged(claim: Claim, settings: Json, allowance: Allowance) -> Result:
+    """A search that was cut short can refute a claim, but not pass it."""
     checks = []
     if not claim.not_checkable:
-        with blamed():
+        with blamed(), suppress(OutOfWork):
             checks = evidence(claim, SUITES[settings["suite"]], settings["seed"], settings["data"])
             checks += _beside_blind_runs(claim, checks, settings["seed"])
     verdict = judge(claim, checks)
+    if allowance.is_cut and verdict is not Verdict.REFUTED:
+        return _cut_short(Result(claim, verdict, checks, ""))
     if claim.chooses_points and verdict in PASSES:  # the claim is about all parameters, and not about the chosen ones
         verdict = Verdict.CONSISTENT
-    result = _controlled(_for_all_parameters(_told(Result(claim, verdict, checks, "")), settings["suite"]))
-    return replace(result, question=_question(result, settings), seconds=time.perf_counter() - began)
+    return _told(Result(claim, verdict, checks, ""))
+
+
+def _cut_short(result: Result) -> Result:
+    """What the search has seen so far comes first if it speaks against the claim."""
+    clauses = _told(result).message.split("; ") if result.checks else []
+    clauses = [clause for clause in clauses if CUT_SHORT not in clause]
+    has_doubt = any(CUT_SHORT not in check.status for check in undecided(result.checks) if check.state is State.FAILED)
+    message = [*clauses[:1], f"but {CUT_SHORT}", ADVICE, *clauses[1:]] if has_doubt else [CUT_SHORT, ADVICE, *clauses]
+    cut = Check("search", {}, None, math.nan, math.nan, status=State.CUT_SHORT.value, message=CUT_SHORT)
+    return replace(result, verdict=Verdict.INCONCLUSIVE, checks=[*result.checks, cut], message="; ".join(message))
 
 
 def _beside_blind_runs(claim: Claim, checks: list[Check], seed: int) -> list[Check]:
@@ -100,8 +122,9 @@ def _question(result: Result, settings: Json) -> str:
         return ""
     if is_quantified(claim):  # each further check would take as long as the first
         return ""
-    with blamed():
+    with blamed(), suppress(OutOfWork):
         return missing_assumption(claim, witness, lambda other: evidence(other, SUITES["quick"], settings["seed"]))
+    return ""
 
 
 def _told(result: Result) -> Result:
@@ -121,16 +144,19 @@ def _in_words(result: Result) -> str:
     return "; ".join(filter(None, sentences))
 
 
-def _for_all_parameters(result: Result, suite: str) -> Result:
+def _for_all_parameters(result: Result, suite: str, allowance: Allowance) -> Result:
     """The result with the scope of a proof, if there is one.  The quick suite only checks those of the catalogue."""
     claim = result.claim
     if result.verdict not in PASSES or claim.check or claim.only_searched:
         return result
     is_searched = suite != "quick" or claims().get(claim.id) != claim
-    seconds = seconds_for(suite) * is_searched
+    seconds = seconds_for(suite, allowance.budget.left) * is_searched
     if seconds:
         announce(_controlled(result))
-    scope = (scope_when_tuned if claim.exists else scope_of)(claim, Source(kept_of(claim), seconds))
+    try:
+        scope = (scope_when_tuned if claim.exists else scope_of)(claim, Source(kept_of(claim), seconds))
+    except TypeError as fault:  # the evidence stands, since a proof could only have added to it
+        return replace(result, message=f"{result.message}; but the search for a proof broke: TypeError: {fault}")
     if scope is None:
         return result
     proved = f"proved in fractions {scope.text}"

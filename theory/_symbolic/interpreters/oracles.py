@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import NamedTuple
 
-from verify_rates.errors import UsageError, nearest
+from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory._symbolic.assumptions.classes import Linear
 from verify_rates.theory._symbolic.assumptions.setting import Matrix
@@ -378,6 +378,8 @@ def factor_and_error(a: object, error: object) -> tuple[Fraction, Fraction]:
     """The factor and the relative error of an implicit step, checked."""
     factor = exact(a)
     tolerance = exact(error)
-    if factor < 0 or not 0 <= tolerance < 1:
-        raise UsageError("an implicit step needs a factor a >= 0, and an error of at least 0 and below 1.")
+    if not 0 <= tolerance < 1:
+        raise UsageError("an implicit step needs an error of at least 0 and below 1.")
+    if factor < 0:
+        raise Unsupported("a worst case of an implicit step needs a factor a >= 0; check can still search such a step.")
     return factor, tolerance

@@ -37,7 +37,7 @@ from verify_rates.checks._attacks.last_resort.joined import widest_finding
 from verify_rates.checks._attacks.points.summands import spelt_out, with_strict_conditions
 from verify_rates.checks._attacks.reading import READ, OrderReading
 from verify_rates.checks._attacks.worst_cases import LENGTHS, with_doubled_steps
-from verify_rates.checks._base.arithmetic import NO_VALUE, formula, hides_a_constant, names_in
+from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, hides_a_constant, names_in
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
 from verify_rates.errors import UsageError
@@ -92,8 +92,8 @@ def _searched_order(claim: Claim, seed: int, evidence: Evidence, furthest: bool 
 def _is_late(finding: Finding, condition: str) -> bool:
     """Whether the run that decides a finding is known to meet a condition on N."""
     point = finding.witness["point"] if finding.witness else finding.closest
-    with suppress(KeyError, *NO_VALUE):
-        return bool(formula(condition)(point["problem"] | point))
+    with suppress(NoLetter, *NO_VALUE):
+        return bool(formula(condition)(point.get("problem", {}) | point))
     return False
 
 

@@ -31,16 +31,16 @@ from verify_rates.checks._base.arithmetic import (
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.records import Numbers
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._assumed import WEIGHT_LETTERS
 from verify_rates.theory._letters.own import ROUNDS, asks_for_whole_rounds, quantifiers_in
 from verify_rates.theory._letters.printed import ACCURACY, LOGS
+from verify_rates.theory._letters.workers import KINDS, factor_of
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 from verify_rates.theory.claims import COMPRESSORS, Claim
 
 READ = "O(...) was read"
 START = ("R2", "F0", "G0", "V0")
 NOISE = ("sigma2", "sigma", "sigma2_star", "sigma2_sup")
-HETEROGENEITY = ("zeta2_star", "zeta2_sup", "zeta2", "zeta2_affine")
+HETEROGENEITY = ("zeta2_star", "zeta2_sup", "zeta2", "zeta2_affine", *(factor_of("gap_i", kind) for kind in KINDS))
 OWN_CONSTANTS = ("c", "a", "b", "u", "eta", "alpha", "theta")  # as in gamma = c/sqrt(N)
 SMALL = tuple(10.0**-power for power in range(1, 13))
 LARGE = tuple(10.0**power for power in range(1, 13))
@@ -130,7 +130,7 @@ class OrderReading:
         setting = self.typed.setting
         if self.hides_start:
             self._limit("the start", START, self._sizes_of_the_start())
-        for name in sorted(self.typed.own_constants - {*WEIGHT_LETTERS}):
+        for name in sorted(self.typed.own_constants - self.typed.exact_letters):
             if name in self.typed.assume:
                 self._limit(name, [name], [name])
             else:

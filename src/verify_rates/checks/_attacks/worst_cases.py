@@ -84,11 +84,12 @@ def worst_cases_at(claim: Claim, points: list[Point]) -> list[Check]:
     if claim.only_searched or any(name in names_in(claim.lets[name]) for name in claim.lets.keys() & set(START)):
         return []
     checks = [check_worst_case(claim, point, guard=True) for point in points]
-    return [_as_part_if_undecided(check) for check in checks if check.state is State.OK]
+    return [_as_part_if_undecided(check) for check in checks if check.state in (State.OK, State.FAULT)]
 
 
 def _as_part_if_undecided(check: Check) -> Check:
-    return replace(check, kind=PART, proves=False) if outcome(check) is Verdict.INCONCLUSIVE else check
+    is_undecided = check.state is State.OK and outcome(check) is Verdict.INCONCLUSIVE
+    return replace(check, kind=PART, proves=False) if is_undecided else check
 
 
 def _near(claim: Claim, domain: Domain, letters: Values) -> list[Check]:

@@ -88,6 +88,7 @@ class State(enum.StrEnum):
     BROKEN = BROKEN
     DISPUTED = "two readings disagree"
     FAULT = "a part of the search broke"
+    CUT_SHORT = "the search was cut short at its limit of work"
     FAILED = "failed"
 
     def because(self, reason: object) -> str:
@@ -100,7 +101,7 @@ class State(enum.StrEnum):
 
 
 _STATES = {state.value: state for state in State}
-VETOES = (State.BROKEN, State.DISPUTED, State.FAULT)  # one such check keeps a claim from passing
+VETOES = (State.BROKEN, State.DISPUTED, State.FAULT, State.CUT_SHORT)  # one such check keeps a claim from passing
 
 
 @dataclass(frozen=True)

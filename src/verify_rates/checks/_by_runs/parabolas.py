@@ -18,12 +18,14 @@ from dataclasses import replace
 
 import numpy as np
 
+from verify_rates.checks._base.allowance import count
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, names_in
 from verify_rates.checks._base.ignored import free_names, letters_in_texts, letters_of
 from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define, hyper_of, sample_of
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
 from verify_rates.checks._base.meanings import keep_defaults, without_start
 from verify_rates.checks._base.pieces.assumed import constant_of_parabolas
+from verify_rates.checks._base.pieces.kinds import is_smooth, letters_of_parabolas
 from verify_rates.checks._base.points import steps_of
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.statistics import e_value, trials_needed
@@ -37,8 +39,7 @@ from verify_rates.problems._sums.terms import classes_around
 from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers._sampling import samples_means
 from verify_rates.solvers.measures import get_measure
-from verify_rates.solvers.method import get_method
-from verify_rates.theory._assumed import WEIGHT_LETTERS
+from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._quadratic.alike import enclose_alike
 from verify_rates.theory._quadratic.extremes import enclose_best, stays_in_box
 from verify_rates.theory._quadratic.halves import MAX_BEST_STEPS, MAX_READINGS, enclose
@@ -54,6 +55,7 @@ TRIALS = (2, 16, 24, 32, 40, 48, 64, 128, 512, 2048)  # the sizes that a sample 
 TELLING_TRIALS = 32  # a mean of fewer trials may be below the bound by chance
 MANY_WORKERS = 100  # for more, the smallest sample says how large the next one must be
 MAX_COST = 1e9  # of a sample, in steps of single workers: about 4 s
+CHECK_SECONDS, COST_SECONDS = 0.02, 4e-9  # of a full check, and of a step of a single worker in its sample
 MAX_SCHEDULE = 20_000  # steps
 LONG_DELAY = 20  # from here on a state has too many second moments, and a run goes step by step
 DRAWN_LENGTHS, DRAWN_TRIALS = 14, 8  # of the shorter runs in a picture
@@ -63,6 +65,7 @@ TELLING = 1e3  # a search looks at values that are so many times as large
 FAR_OUT = 1e-10  # times that share, for unknown constants: they grow where errors are tiny, and leave a wide margin
 
 Enclosure = tuple[float, float, float | None]  # the ends of the expected measure, and V0
+Samplings = dict[tuple[object, ...], bool]  # whether the means run over the sample, by the switches of the step
 
 
 def require_parabolas(claim: Claim) -> None:
@@ -93,8 +96,7 @@ def _admits_parabolas(setting: Setting) -> bool:
 def constants_of(claim: Claim, problem: Parabolas, point: Point | None = None) -> Numbers:
     """The letters of the problem, as far as the claim has them.  Its own assumptions may read those of a point."""
     letters = problem.constants()
-    if claim.setting.weights:
-        letters |= dict.fromkeys(WEIGHT_LETTERS, 1 / problem.n)
+    letters |= exact_letters_of(claim, problem)
     if claim.assume:
         known = letters | dict(point or {})
         for name, text in claim.lets.items():
@@ -110,6 +112,10 @@ def constants_of(claim: Claim, problem: Parabolas, point: Point | None = None) -
     return letters
 
 
+def exact_letters_of(claim: Claim, problem: Parabolas) -> Numbers:
+    return letters_of_parabolas(problem, names, is_smooth(claim)) if (names := claim.exact_letters) else {}
+
+
 def _own_constants(claim: Claim, problem: Parabolas, values: Point) -> Numbers:
     """Those whose keywords have values."""
     constants = {}
@@ -117,7 +123,7 @@ def _own_constants(claim: Claim, problem: Parabolas, values: Point) -> Numbers:
         if all(names_in(text) <= values.keys() for text in assumption.keywords.values()):
             keywords = tuple((keyword, formula(text)(values)) for keyword, text in assumption.keywords.items())
             is_sum = not claim.setting.functions.isidentifier()
-            constants[name] = constant_of_parabolas(assumption.function, keywords, problem, is_sum)
+            constants[name] = constant_of_parabolas(assumption.function, keywords, problem, is_sum, assumption.kind)
     return constants
 
 
@@ -127,10 +133,9 @@ def own_violation(claim: Claim, problem: Parabolas, values: Point) -> str:
     for name, assumption in claim.assume.items():
         if not actual.get(name, math.inf) < math.inf or actual[name] > values[name] * (1 + RTOL_RUN):
             return f"the problem is not known to meet the assumption {assumption.name}"
-    weights = WEIGHT_LETTERS * claim.setting.weights
-    return (
-        "" if all(math.isclose(values[name], 1 / problem.n) for name in weights) else "its workers have equal weights"
-    )
+    exact = exact_letters_of(claim, problem).items()
+    is_same = all(math.isfinite(value) and math.isclose(values.get(name, math.nan), value) for name, value in exact)
+    return "" if is_same else "its workers have other weights or constants"
 
 
 def negligible(problem: Parabolas, L: float) -> float:
@@ -139,8 +144,23 @@ def negligible(problem: Parabolas, L: float) -> float:
     return NEGLIGIBLE * max(L, 1 / L) ** 2 * size
 
 
-def run_of(claim: Claim, problem: Parabolas, hyper: tuple[object, ...], values: Numbers, start: bool) -> Run:
-    """What is run at these values of the letters.  ``start`` asks for V0."""
+def _samples_means(method: Method, hyper: tuple[object, ...], size: int, n: int, known: Samplings) -> bool:
+    """A step is traced anew for each length of a round.  Whether it has only means depends on its switches at most."""
+    key = tuple(value if value in (0, 1) else None for value in hyper)
+    if not known.get(key):
+        known[key] = samples_means(method, hyper, size, n)
+    return known[key]
+
+
+def run_of(
+    claim: Claim,
+    problem: Parabolas,
+    hyper: tuple[object, ...],
+    values: Numbers,
+    start: bool,
+    known: Samplings | None = None,
+) -> Run:
+    """What is run at these values of the letters.  ``start`` asks for V0.  Only an estimate may keep ``known``."""
 
     def with_letters(measure: str | Measure) -> Measure:
         letters = {name: values[name] for name in letters_in(measure)}
@@ -148,7 +168,7 @@ def run_of(claim: Claim, problem: Parabolas, hyper: tuple[object, ...], values: 
 
     method = get_method(claim.method)
     size = sample_of(claim, values).get("sampled")
-    of_means = size is not None and samples_means(method, hyper, size, problem.n)
+    of_means = size is not None and _samples_means(method, hyper, size, problem.n, {} if known is None else known)
     sampled = size if size != problem.n else None
     return Run(
         method=method,
@@ -187,7 +207,7 @@ def _require_setting(claim: Claim, problem: Parabolas, actual: Mapping[str, floa
 def _values(claim: Claim, problem: Parabolas, point: Point) -> Numbers:
     """The letters at a point; NotApplicable if the problem does not meet what the claim assumes."""
     actual = constants_of(claim, problem, point)
-    if not all(math.isfinite(actual.get(name, math.inf)) for name in claim.assume):
+    if not all(math.isfinite(actual.get(name, math.inf)) for name in (*claim.assume, *claim.exact_letters)):
         raise NotApplicable("the problem is not known to meet the claim's own assumption")
     _require_setting(claim, problem, actual)
     if point.get("N", 1) > MAX_SCHEDULE and "t" in letters_in_texts(claim):
@@ -230,6 +250,7 @@ def check_parabolas(
     Unsupported : the step has a word that parabolas do not know, or the value takes too long.
     """
     began = time.perf_counter()
+    count(CHECK_SECONDS)
     require_parabolas(claim)
     problem.check()
     values = _values(claim, problem, point)
@@ -316,6 +337,7 @@ def _sampled_until_decided(claim: Claim, run: Run, values: Numbers, blank: Check
 
 
 def _of_sample(claim: Claim, run: Run, values: Numbers, blank: Check, drawn: Sample) -> Check:
+    count(COST_SECONDS * drawn.cost)
     bound = bound_of_run(claim, values, drawn.V0)
     slack = negligible(run.problem, values["L"])
     safe = lowered(drawn.values, slack)
@@ -353,9 +375,9 @@ def shorter_runs(claim: Claim, witness: Point) -> list[Check]:
     period = point.get("H", 1)
     rounds = np.unique(np.geomspace(1, max(point.get("N", 1) // period, 1), DRAWN_LENGTHS).astype(int))
     checks = []
-    for count in rounds[:-1].tolist():
+    for some in rounds[:-1].tolist():
         with suppress(NotApplicable, Unsupported, UsageError):
-            checks.append(check_parabolas(claim, problem, point | {"N": count * period}, trials=DRAWN_TRIALS))
+            checks.append(check_parabolas(claim, problem, point | {"N": some * period}, trials=DRAWN_TRIALS))
     return [*checks, last]
 
 

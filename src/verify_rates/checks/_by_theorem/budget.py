@@ -11,11 +11,11 @@ VARIABLE = "VERIFY_RATES_PROOF_SECONDS"
 SECONDS = {"quick": 10.0, "full": 60.0}  # of counted work, for one claim
 
 
-def seconds_for(suite: str) -> float:
-    """The suite's, unless the environment gives others."""
+def seconds_for(suite: str, left: float = math.inf) -> float:
+    """The suite's, as far as the claim has so many left, unless the environment gives others."""
     text = os.environ.get(VARIABLE, "").strip()
     try:
-        seconds = float(text) if text else SECONDS.get(suite, 0.0)
+        seconds = float(text) if text else min(SECONDS.get(suite, 0.0), left)
     except ValueError:
         seconds = math.nan
     if not 0 <= seconds < math.inf:

@@ -59,8 +59,8 @@ SHARE_OF_VALUES = 1 / 2  # of the whole time, for single values of H or tau
 LEAST_SECONDS = 1.0  # with less, no search begins
 SHARES = (0.25, 0.03125)  # that are tried for the constant which O(...) hides in an upper limit
 GUESS = 4.0  # at an unknown constant
-# A user's formula or step may fail in any of these ways when it meets functions in place of numbers.
-FAILURES = (NoProof, Unsupported, UsageError, ValueError, TypeError, ArithmeticError, BasePolynomialError)
+# These say that there is no proof.  A TypeError is a fault, and the answer names it.
+FAILURES = (NoProof, Unsupported, UsageError, ValueError, ArithmeticError, BasePolynomialError)
 
 
 class Proved(NamedTuple):

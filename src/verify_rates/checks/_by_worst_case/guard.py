@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -95,7 +96,10 @@ def _at_same_letters(worst_case: Check, run: Check) -> bool:
 
 
 def _compared(check: Check, run: Callable[[Shape], float], verb: str) -> Check:
-    values = [_tried(run, shape) for shape in SHAPES]
+    try:
+        values = [_tried(run, shape) for shape in SHAPES]
+    except (AttributeError, LookupError, TypeError) as fault:
+        return replace(check, status=State.FAULT.because(f"{type(fault).__name__}: {fault}"))
     reached = max((value for value in values if not math.isnan(value)), default=None)
     if reached is None:
         return check.with_remark(UNGUARDED)
@@ -111,7 +115,7 @@ def _tried(run: Callable[[Shape], float], shape: Shape) -> float:
     try:
         with np.errstate(all="ignore"):
             return run(shape)
-    except (Unsupported, ArithmeticError, AttributeError, LookupError, TypeError, ValueError):
+    except (Unsupported, ArithmeticError, ValueError):
         return math.nan
 
 

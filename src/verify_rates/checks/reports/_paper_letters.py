@@ -56,6 +56,9 @@ def in_paper_letters(claim: Claim, text: str) -> str:
     >>> in_paper_letters(claim, "sqrt(sigma2)**2/(n*(N/H)) + 1/N at N = 8")
     's**2/(N*T) + 1/(tau*T) at tau*T = 8'
     """
+    own = claim.letters
+    for call, name in reversed(list(own.over_workers.items())) if isinstance(own, OwnLetters) else ():
+        text = text.replace(name, call)
     names = paper_names(claim)
     formulas = dict(_formulas(claim))
     if not (names or formulas):

@@ -10,6 +10,7 @@ from verify_rates._support.rounded import count_in_words, rounded
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import Check, State, Verdict, _problem_in_words, kinds_in_words, shown
 from verify_rates.checks.reports.result import Result
+from verify_rates.theory._letters.workers import not_varied
 from verify_rates.theory.claims import COVERS
 
 with later():
@@ -31,6 +32,7 @@ ESSENTIAL = (  # how those clauses of a log begin that explain or qualify its ve
     "quadratics were not searched",
     READING,
     "the method and the problem share",
+    "the full suite",
     "the count was read",
     "the search chose",
     "the search read",
@@ -92,7 +94,7 @@ def _of_a_search(result: Result) -> Iterator[str]:
         yield f"As a control, the same runs refute the bound divided by {control.DAMAGE}."
     yield from _terms(result, tested["terms"])
     yield from _limits(tested.get("limits", []))
-    left_out = [text for text in tested["not_tried"] if not text.startswith("functions other")]
+    left_out = _left_out(result, tested)
     where = " in the search" * bool(others)  # a worst case covers all functions of its class
     if result.claim.only_searched:
         yield f"It was only searched, since {result.claim.only_searched}."
@@ -111,11 +113,16 @@ def blind_spots(result: Result) -> Iterator[str]:
     spots = [spot for term in tested["terms"] for spot in _untested_in(result, term)]
     if slack := [one["limit"] for one in tested.get("limits", []) if not one["is_tested"]]:
         spots.append(_named("step limit", slack))
-    spots += [text for text in tested["not_tried"] if not text.startswith("functions other")]
+    spots += _left_out(result, tested)
     spots.append(f"other functions and values than those of its {tested['runs']:,} runs")
     yield f"Not tested by the search: {'; '.join(spots)}."
     if result.claim.only_searched:
         yield f"It was only searched, since {result.claim.only_searched}."
+
+
+def _left_out(result: Result, tested: Json) -> list[str]:
+    of_the_search = [text for text in tested["not_tried"] if not text.startswith("functions other")]
+    return [*of_the_search, *not_varied(result.claim.letters)]
 
 
 def _untested_in(result: Result, term: Json) -> Iterator[str]:
@@ -125,7 +132,9 @@ def _untested_in(result: Result, term: Json) -> Iterator[str]:
         return
     parts = ["the numerical factor"] * (term["closest"] < SHARP and not result.claim.unknown_constants)
     for name, ends in term["untested_letters"].items():
-        parts.append(f"values beyond {_searched_range(name, ends)}" if ends else f"the dependence on {name}")
+        parts += [f"values beyond {_searched_range(name, ends)}"] if ends else []
+    if unseen := [name for name, ends in term["untested_letters"].items() if not ends]:
+        parts.append(f"the dependence on {_listed(unseen)}")
     if parts:
         yield f"{_listed(parts)} in {text}"
 

@@ -25,9 +25,11 @@ import numpy as np
 from verify_rates.checks._attacks.faces.axes import AXES, Axis, Scale, axis_of
 from verify_rates.checks._attacks.points.arenas import NO_LIMIT, SPREAD, has_heavy_tails, possible_draws
 from verify_rates.checks._attacks.points.summands import least_constant, spelt_out, terms_of
+from verify_rates.checks._base.allowance import spend
 from verify_rates.checks._base.arithmetic import NO_VALUE, ROUNDING, NoLetter, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.ignored import free_names, letters_of
 from verify_rates.checks._base.meanings import without_start
+from verify_rates.checks._base.pieces.kinds import speaks_of_hessians
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.stated_ranges import unit_of_curvature
 from verify_rates.checks._base.ties import impossible
@@ -35,6 +37,7 @@ from verify_rates.checks._base.verdicts import RTOL_RUN, Check, State
 from verify_rates.checks._by_runs.parabolas import (
     KIND,
     LONG_DELAY,
+    Samplings,
     check_parabolas,
     constants_of,
     needs_start,
@@ -47,7 +50,6 @@ from verify_rates.checks._by_worst_case.scope import SQUARES
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._assumed import WEIGHT_LETTERS
 from verify_rates.theory._quadratic.halves import Expected, HalvesMoments, estimate
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run, TossesCoins, sample, scout
 from verify_rates.theory._quadratic.radius import radius_of
@@ -68,7 +70,8 @@ FAILURES = (*NO_VALUE, NoLetter, Unsupported)  # they say that a point has no ru
 FAULTS = (TypeError, LookupError, AttributeError, ValueError)  # besides those; a search with one vouches for nothing
 OUT_OF_RANGE = re.compile(r"math domain|expected a|NaN|empty sequence")
 
-# Work is counted, not timed, so that a search is the same on every machine.  A unit is about a millisecond.
+# Work is counted, not timed, so that a search is the same on every machine.
+UNIT_SECONDS = 0.0028
 LETTERS_WORK = 0.05
 MOMENTS_WORK = 0.5
 READING_WORK = 0.25
@@ -119,6 +122,7 @@ class Face:
         self.hints = get_type_hints(self.method.hyper)
         self.coins = possible_draws(self.method)
         self.used = letters_of(claim)
+        self.of_the_workers = (*claim.assume, *claim.exact_letters)
         self.bound = formula(spelt_out(claim.bound))
         self.terms = {text: formula(text) for text in terms_of(claim)}
         self.least_constant = least_constant(claim) if claim.unknown_constants else None
@@ -126,6 +130,7 @@ class Face:
         self.schedules = [name for name, text in claim.lets.items() if "t" in names_in(text)]
         self.needs_start = needs_start(claim)
         self.small_start = bool(without_start(claim))
+        self.limits_spread = bool(self.used & SPREAD or claim.assume) and not speaks_of_hessians(claim)
         self.confined = {"G2", "mu"} <= self.used  # such gradients are bounded along a run only
         self.stepwise = shape is Shape.KINK or claim.take == "run" or bool(self.schedules) or self.confined
         free = self._free_names()
@@ -134,6 +139,7 @@ class Face:
         self.axes = {name: self._axis(name) for name in sorted(free - self.choices.keys())}
         self.most_delayed_steps = DELAYED_STEPS
         self.work = 0.0
+        self.samplings: Samplings = {}
         self.forget()
 
     def forget(self) -> None:
@@ -177,7 +183,7 @@ class Face:
 
     def _free_names(self) -> set[str]:
         claim = self.claim
-        derived = {*OF_THE_PROBLEM, *claim.lets, *claim.unknown_constants, "kappa", *claim.assume, *WEIGHT_LETTERS}
+        derived = {*OF_THE_PROBLEM, *claim.lets, *claim.unknown_constants, "kappa", *claim.assume, *claim.exact_letters}
         if claim.setting.noise:
             derived.add("sigma")
         of_the_shape = {Shape.HALVES: {"ratio"}, Shape.KINK: {"knee"}}.get(self.shape, set())
@@ -284,7 +290,7 @@ class Face:
 
     def _limited(self, problem: Parabolas) -> Parabolas:
         """The problem with finite G2 and zeta2_sup, if the claim needs them.  Local steps do not leave its limits."""
-        limits_spread = self.shape in (Shape.HALVES, Shape.ONE_STEEP) and (self.used & SPREAD or self.claim.assume)
+        limits_spread = self.shape in (Shape.HALVES, Shape.ONE_STEEP) and self.limits_spread
         if not (limits_spread or "G2" in self.used):
             return problem
         push = max(map(abs, problem.offsets())) + math.sqrt(problem.sigma2)
@@ -327,7 +333,7 @@ class Face:
 
     def _admits(self, problem: Parabolas, values: Numbers) -> bool:
         is_problem = (problem.n > 1 or problem.alike) and problem.low <= problem.high and not impossible(values)
-        is_problem = is_problem and all(math.isfinite(values[name]) for name in self.claim.assume)
+        is_problem = is_problem and all(math.isfinite(values[name]) for name in self.of_the_workers)
         is_run = values.get("gamma", 1) > 0 and values["N"] >= 1 and values["N"] % 1 == 0
         return is_problem and is_run and all(formula(text)(values) for text in self.conditions)
 
@@ -358,7 +364,7 @@ class Face:
             return self.hints[name](values[name])
 
         hypers = self.method.hyper(*map(hyper, self.method.hyper._fields))
-        return run_of(self.claim, problem, hypers, values, self.needs_start)
+        return run_of(self.claim, problem, hypers, values, self.needs_start, self.samplings)
 
     # --- estimates ---
 
@@ -436,6 +442,7 @@ class Face:
         """The ratio is 0 where the point says nothing."""
         key = tuple(point[name] for name in (*self.axes, *self.choices))
         if key not in self.estimates:
+            before = self.work
             try:
                 fitted = self.fitted(point)
                 self.estimates[key] = self._estimate(*fitted) if fitted else Estimate()
@@ -443,6 +450,7 @@ class Face:
                 raise_if_fault(reason)
                 self.work += MOMENTS_WORK
                 self.estimates[key] = Estimate()
+            spend(UNIT_SECONDS * (self.work - before))
         return self.estimates[key]
 
     def ratio(self, point: Numbers) -> float:

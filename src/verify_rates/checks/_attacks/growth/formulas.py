@@ -13,6 +13,7 @@ from verify_rates.checks._attacks.faces.face import NO_BOUND
 from verify_rates.checks._attacks.points.summands import LARGEST_CONSTANT, MAX_TERMS, SMALLEST_CONSTANT, spelt_out
 from verify_rates.checks._base.arithmetic import names_in, tree
 from verify_rates.checks._base.arrays import Arrays, on_arrays
+from verify_rates.theory._letters.workers import DEFINED
 from verify_rates.theory.claims import Claim
 
 HALVINGS = 17  # of the logarithm of an unknown constant
@@ -34,7 +35,8 @@ def multiplied_out(claim: Claim) -> list[str]:
     >>> multiplied_out(Claim("a.1", "A bound.", "gd", measure="grad_norm", bound=bound, source="derived"))
     ['F0/N', '(H - 1)*sigma2', '1/n*(H - 1)*sigma2']
     """
-    definitions = {name: tree(text) for name, text in claim.lets.items() if name not in ("gamma", "t")}
+    kept = ("gamma", "t", *(name for name in claim.lets if name.startswith(DEFINED)))
+    definitions = {name: tree(text) for name, text in claim.lets.items() if name not in kept}
     whole = tree(spelt_out(claim.bound))
     terms = _summands(whole, definitions)
     texts = (ast.unparse(term) for term in (terms if len(terms) <= MAX_TERMS else [whole]))

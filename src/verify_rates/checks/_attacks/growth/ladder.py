@@ -34,7 +34,9 @@ from verify_rates.checks._by_runs.plane.check import check_plane
 from verify_rates.errors import Unsupported, UsageError
 
 SEARCHED, SCANNED, TUNED, HIGHEST = 3, 4, 5, 7  # the last rungs with a whole search, every steepness, a climb, any run
-HALF_RUNG = 0.6  # decades beyond the highest rung, if they decide
+LAST_RUNGS = (0.3, 0.6, 0.7, 0.8, 0.9, 1.0)  # decades beyond the highest rung; the least that may decide is tried
+SPARE = 1.02  # that rung is aimed so much higher than it must get
+FINE = 600  # parts of a power
 GROWTH = 1.1  # of the ratio from rung to rung; with less it has levelled off
 STEADY_RUNGS, STEADY_GROWTH = 4, 1.5
 SEARCH = Effort(scattered=20, climb=35, starts=1, strides=(2, 1, 0.3), is_thorough=True)
@@ -125,8 +127,6 @@ class Ladder:
         if decades <= SCANNED:
             flatter = ({STEEPNESS: -halves / 2} for halves in range(round(4 * decades) + 2))
             places += [probe.space.moved(probe.space.origin, move, in_box=False) for move in flatter]
-        if decades > TUNED + 1:
-            del places[1:]
         best = max(places, key=lambda place: probe.read(place).ratio, default=None)
         if best is not None and decades <= TUNED:
             effort = TUNING._replace(climb=TUNING.climb * (1 + 10**decades / STEPS_A_UNIT / 2))
@@ -140,15 +140,20 @@ class Ladder:
         return True
 
     def _continued(self, decades: float) -> Iterator[Place]:
-        """The last top at a larger N.  Its parameters go on like the powers of N that they followed, or they stay."""
+        """The last top at a larger N.  Its parameters go on like the powers of N that they followed, or they stay.
+
+        Where runs are too long for a climb, a slow drift such as 1/log(N) goes on too.  The longest repeat one move.
+        """
         if not self.rungs:
             return
         space, last = self.probe.space, self.rungs[-1].place
         for before, _ in reversed(self.rungs[-3:-1]):
             powers = {name: (last[name] - before[name]) / (last["N"] - before["N"]) for name in space.names}
-            for parts in (6, 2):
+            for parts in (6, 2) if decades <= TUNED else (6, 2, FINE) if decades <= TUNED + 1 else (FINE,):
                 moves = {name: round(parts * power) / parts * (decades - last["N"]) for name, power in powers.items()}
                 yield space.moved(last, {name: last[name] + move for name, move in moves.items()}, in_box=False)
+                if decades > TUNED + 1:
+                    return
         yield space.moved(last, {"N": decades}, in_box=False)
 
     def _from_last_rung(self) -> Refutation | None:
@@ -173,13 +178,19 @@ class Ladder:
         if not self.keeps_growing:
             return None
         gains = self._gains
-        if min(gains) < STEADY_GROWTH or self._may_level_off:
+        decades = next((one for one in LAST_RUNGS if self.path.ratio * gains[-1] ** one > SPARE * SUSPECT), None)
+        if min(gains) < STEADY_GROWTH or decades is None or self._may_level_off:
             return None
-        if self.path.ratio <= VIOLATED * SUSPECT < self.path.ratio * gains[-1] ** HALF_RUNG:
-            self._add_rung(self.rungs[-1].place["N"] + HALF_RUNG)
+        if self.path.ratio <= VIOLATED * SUSPECT and not self._keeps_its_pace(decades):
+            return None
         reading = self.rungs[-1].reading
         is_enough = reading.ratio > VIOLATED * SUSPECT and reading.spot().point["N"] >= LONG_RUN
         return self._confirmed(self.path, SUSPECT) if is_enough else None
+
+    def _keeps_its_pace(self, decades: float) -> bool:
+        """Whether the constant goes on growing on a last rung, which is so many decades higher."""
+        least = self.path.ratio * self._gains[-1] ** (STEADY_SHARE * decades)
+        return self._add_rung(self.rungs[-1].place["N"] + decades) and self.path.ratio >= least
 
     def _confirmed(self, path: Path, constant: float) -> Refutation | None:
         """The full check of a small run at the end of the path."""

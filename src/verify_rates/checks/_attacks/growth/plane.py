@@ -16,17 +16,26 @@ from dataclasses import replace
 import numpy as np
 
 from verify_rates.checks._attacks.faces.axes import WIDE, Axis, axis_of
-from verify_rates.checks._attacks.faces.face import LARGEST_VALUE, SOURCES, Case, Face, Shape, _require_plain_points
+from verify_rates.checks._attacks.faces.face import (
+    LARGEST_VALUE,
+    SOURCES,
+    UNIT_SECONDS,
+    Case,
+    Face,
+    Shape,
+    _require_plain_points,
+)
 from verify_rates.checks._attacks.growth.bowls import Family, families_of, members
 from verify_rates.checks._attacks.growth.probe import Probe, Ratios
 from verify_rates.checks._attacks.growth.space import Ends, Place, Space
 from verify_rates.checks._attacks.points.summands import spelt_out
+from verify_rates.checks._base.allowance import count
 from verify_rates.checks._base.arithmetic import NoLetter, formula, names_in
 from verify_rates.checks._base.arrays import is_quick_on_arrays, on_arrays
 from verify_rates.checks._base.bowls import Plane
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._by_runs.parabolas import TELLING
-from verify_rates.checks._by_runs.plane.check import end_of, rounding_of, run_on
+from verify_rates.checks._by_runs.plane.check import STEP_SECONDS, end_of, rounding_of, run_on
 from verify_rates.checks._by_runs.plane.premises import ABSENT, NOISES, OF_ONE_VECTOR, Premises
 from verify_rates.checks._by_runs.plane.run import at_the_start, stretches
 from verify_rates.theory._quadratic.curves import Errors
@@ -74,7 +83,9 @@ class PlaneFace(Face):
             names.discard("kappa")
         if claim.setting.noise:
             names.discard("sigma")
-        return (names - {*DERIVED, *claim.lets, *claim.unknown_constants}) | self._of_the_problem()
+        return (
+            names - {*DERIVED, *claim.lets, *claim.unknown_constants, *claim.exact_letters}
+        ) | self._of_the_problem()
 
     def _choices(self, free: set[str]) -> dict[str, list[float]]:
         choices = super()._choices(free)
@@ -132,6 +143,7 @@ class PlaneProbe(Probe):
 
     def __init__(self, face: PlaneFace) -> None:
         super().__init__(face)
+        self.method = replace(face.method, start=face.method.start)  # or else each run would infer the start anew
         self.has_every_n = self.space.has_every_n
         self.space = Space(face, settles=False, searches_steps=True)
         self.sets_rounds = "N" in self.space.names and "N" not in face.claim.domain
@@ -163,8 +175,9 @@ class PlaneProbe(Probe):
         if case is None or case.values["N"] > self.most_steps:
             return Ratios()
         plane = face.plane(*case)
-        run = run_on(self.claim, plane, case.values)
+        run = replace(run_on(self.claim, plane, case.values, face.samplings), method=self.method)
         self.work += run.steps / STEPS_A_UNIT
+        count(run.steps * (STEP_SECONDS - UNIT_SECONDS / STEPS_A_UNIT))  # a climb pays more for a step than it takes
         errors = self._errors(run, plane, self.space.period(point))
         if face.premises.violation(plane, case.values, errors.reach) or (face.small_start and errors.V0 > 1):
             return Ratios()

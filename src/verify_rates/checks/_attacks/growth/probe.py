@@ -27,6 +27,7 @@ from verify_rates.checks._attacks.faces.face import (
     NOISY_ROOM,
     OF_THE_SHAPE,
     SOURCES,
+    UNIT_SECONDS,
     Case,
     Face,
     raise_if_fault,
@@ -35,6 +36,7 @@ from verify_rates.checks._attacks.growth.formulas import letters_behind, multipl
 from verify_rates.checks._attacks.growth.needs import TOO_LARGE
 from verify_rates.checks._attacks.growth.space import Place, Space
 from verify_rates.checks._attacks.points.summands import spelt_out
+from verify_rates.checks._base.allowance import count, spend
 from verify_rates.checks._base.arrays import Arrays, on_arrays
 from verify_rates.checks._base.control import damage
 from verify_rates.checks._base.letters import NotApplicable
@@ -44,7 +46,7 @@ from verify_rates.checks._base.verdicts import Check
 from verify_rates.checks._by_runs.parabolas import FAR_OUT, KIND, TELLING, check_parabolas, negligible
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._quadratic.curves import Curve, Errors
-from verify_rates.theory._quadratic.halves import TooManySteps
+from verify_rates.theory._quadratic.halves import MAX_READINGS, TooManySteps
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 from verify_rates.theory.claims import Claim
 
@@ -54,6 +56,7 @@ MOST_DOUBLINGS, MOST_PRECISE_DOUBLINGS = 90, 200
 STILL_RISING = 1.07  # the factor of the ratio when N doubles
 OTHER_TERMS = 30  # a climb towards one term counts the others so many times
 PRECISE_WORK = 40  # times the work in doubles
+READING_SECONDS, PRECISE_READING = 4e-4, 5  # of each further kind of round; and its factor with many digits
 TRIAL_WORK = 0.04  # of testing the conditions at a point
 CUBES_A_UNIT = 2e5  # of the size of a map; a unit of work is a run with a small one
 
@@ -117,6 +120,7 @@ class Probe:
         self.readings: dict[tuple[object, ...], Ratios] = {}
         self.work = 0.0
         self.refusals: list[str] = []
+        self.too_long: dict[tuple[object, ...], tuple[float, str]] = {}  # the shortest refused run, by its counts
         self.is_long = False  # every run is as long as many digits allow
         self.lacks_long_runs = False  # some run had too many different steps
         self.notices_damage = False  # some run refutes the damaged copy of the claim
@@ -155,7 +159,12 @@ class Probe:
 
     def read(self, place: Place, precise: bool = False) -> Ratios:
         """The reading is empty if the place lies outside of the claim, or if its run cannot be computed."""
-        precise |= self.is_long
+        before = self.work + self.face.work
+        reading = self._read(place, precise or self.is_long)
+        spend(UNIT_SECONDS * (self.work + self.face.work - before))
+        return reading
+
+    def _read(self, place: Place, precise: bool) -> Ratios:
         trials = self.space.trials
         point = self.space.point(place)
         self.work += TRIAL_WORK * (1 + self.space.trials - trials)
@@ -194,7 +203,7 @@ class Probe:
             return Ratios()
         if space.has_every_n:
             run = replace(run, steps=space.period(point) * 2 ** self._doublings(place, case, precise))
-        curve = Curve(run, precise)
+        curve = self._curve(run, precise)
         self.work += (1 + curve.size**3 / CUBES_A_UNIT) * (PRECISE_WORK if precise else 1)
         if space.settles:
             start = curve.settled_start()
@@ -213,6 +222,22 @@ class Probe:
         if not space.has_every_n:
             errors = errors._replace(steps=errors.steps[-1:], values=errors.values[-1:])
         return self._beside_the_bound(point, fitted, errors)
+
+    def _curve(self, run: Run, precise: bool) -> Curve:
+        """A run with too many different steps is dear to refuse, so no longer one with the same counts is begun."""
+        counts = tuple(value if isinstance(value, int) or value in (0, 1) else None for value in run.hyper)
+        least, reason = self.too_long.get(counts, (math.inf, ""))
+        if run.steps >= least:
+            raise TooManySteps(reason)
+        seconds = READING_SECONDS * (PRECISE_READING if precise else 1)
+        try:
+            curve = Curve(run, precise)
+        except TooManySteps as refusal:
+            count(seconds * MAX_READINGS)
+            self.too_long[counts] = run.steps, str(refusal)
+            raise
+        count(seconds * (len(curve.tables) - 1))
+        return curve
 
     def _room(self, case: Case) -> float:
         """A box is so many times as wide as the reach of its run."""
@@ -235,8 +260,8 @@ class Probe:
         """Drop the estimates that a full check has not confirmed."""
         self.readings |= {key: Ratios() for key, reading in self.readings.items() if reading.ratio > ratio}
 
-    def _shares(self, values: Arrays, count: int) -> np.ndarray:
-        sizes = np.array([np.full(count, on_arrays(term)(values), float) for term in self.terms]).clip(0)
+    def _shares(self, values: Arrays, size: int) -> np.ndarray:
+        sizes = np.array([np.full(size, on_arrays(term)(values), float) for term in self.terms]).clip(0)
         return np.nan_to_num(sizes / sizes.sum(axis=0))
 
     def _doublings(self, place: Place, case: Case, precise: bool) -> int:

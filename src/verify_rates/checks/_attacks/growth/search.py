@@ -42,6 +42,7 @@ from verify_rates.checks._attacks.growth.stepwise import UNCONFIRMED, growth_in_
 from verify_rates.checks._attacks.growth.trends import direction_of, family_of, growth_in_words, hint_at
 from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
 from verify_rates.checks._attacks.points.summands import least_constant
+from verify_rates.checks._base.allowance import CUT_SHORT, OutOfWork
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import Check, Verdict, outcome
 from verify_rates.errors import Unsupported, UsageError
@@ -103,6 +104,8 @@ class _Search:
             return next(filter(None, self._stages(faces)), None) or self._not_contradicted()
         except UsageError:
             raise
+        except OutOfWork:
+            return self._cut_short()
         except FAULTS as fault:
             return Finding("inconclusive", fault_in_words(fault), fault_in_words(fault), claim=self.claim)
 
@@ -347,6 +350,11 @@ class _Search:
         sentence = f"no C works: {reason}; {run}" if self.is_order else f"a run lies above the bound: {run}; {reason}"
         coverage = replace(self._coverage(), direction=direction or {})
         return Finding("contradicted", sentence, reason, coverage, self.claim, check)
+
+    def _cut_short(self) -> Finding:
+        _, doubt, _ = max(self.doubts, key=lambda one: one[0], default=(0.0, "", {}))
+        reason = f"{'no C seems to work: ' * self.is_order}{doubt}" if doubt else CUT_SHORT
+        return Finding("inconclusive", reason, reason, self._coverage(), self.claim)
 
     def _not_contradicted(self) -> Finding:
         if not (self.closest or self.doubts):

@@ -18,6 +18,7 @@ from verify_rates.checks._attacks.growth.search import finding_on
 from verify_rates.checks._attacks.growth.short_runs import BEYOND
 from verify_rates.checks._attacks.last_resort.search import Searched, searched
 from verify_rates.checks._attacks.points.arenas import has_heavy_tails
+from verify_rates.checks._base.allowance import CUT_SHORT, OutOfWork
 from verify_rates.errors import UsageError
 from verify_rates.solvers._inferred import possible_words
 from verify_rates.solvers._traced.tracer import WORDS
@@ -42,6 +43,9 @@ def widest_finding(claim: Claim, seed: int, furthest: bool = False) -> Finding:
         found = searched(claim, seed, share)
     except UsageError:
         raise
+    except OutOfWork:
+        has_doubt = earlier.outcome == "inconclusive"
+        return earlier if has_doubt else Finding("inconclusive", CUT_SHORT, CUT_SHORT, earlier.coverage, claim)
     except FAULTS as fault:
         return Finding("inconclusive", fault_in_words(fault), fault_in_words(fault), claim=claim)
     if found.refutation:

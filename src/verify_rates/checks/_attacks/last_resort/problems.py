@@ -21,6 +21,7 @@ from numpy import ndarray
 
 from verify_rates.checks._attacks.faces.axes import Axis
 from verify_rates.checks._attacks.last_resort.genes import Gene, Genes, with_digits
+from verify_rates.checks._base.pieces.kinds import speaks_of_hessians
 from verify_rates.checks._base.pieces.problem import AGES_IN_WORDS, USUAL, Form, Simple, Small
 from verify_rates.checks._by_runs.small.premises import SPREADS, Limits, Premises
 from verify_rates.solvers._sums import Written
@@ -52,15 +53,16 @@ def problem_genes(premises: Premises, may_differ: bool) -> dict[str, Gene]:
     shapes = list(Shape) if is_bent else [Shape.QUADRATIC, Shape.HUBER]
     if (premises.assumed & {"G2", "M"} and "mu" not in premises.used) or functions.lipschitz:
         shapes.remove(Shape.QUADRATIC)
+    is_quadratic = functions.linear or speaks_of_hessians(premises.claim)
     genes = {
-        SHAPE: Gene(options=[Shape.QUADRATIC] if functions.linear else shapes),
+        SHAPE: Gene(options=[Shape.QUADRATIC] if is_quadratic else shapes),
         "the size": Gene(Axis(1e-3, 1, 1e3)),
         "the steepness": Gene(Axis(1e-2, 1, 1e4)),  # of a class without a largest curvature
         "the knee": Gene(Axis(1e-4, 1, 1e2)),
         "the left knee": Gene(Axis(1e-3, 1, 1e3)),
         "the outside": Gene(Axis(1e-3, 1, 1), vanishes=True, is_limited=True),
         "the dip": Gene(Axis(1e-3, 0.5, 0.9), is_limited=True),
-        START: Gene(options=(FAR, AT_REST, ON_THE_RIDGE)[: 2 + (is_bent and setting.n != 1)]),
+        START: Gene(options=(FAR, AT_REST, ON_THE_RIDGE)[: 2 + (is_bent and not is_quadratic and setting.n != 1)]),
         "the radius": Gene(Axis(1, 2, 100), is_limited=True),
         "the split": Gene(options=(0, 1, 2)),
     }

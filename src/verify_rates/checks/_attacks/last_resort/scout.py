@@ -26,6 +26,7 @@ from verify_rates.checks._attacks.growth.needs import TOO_LARGE
 from verify_rates.checks._attacks.last_resort.genes import Candidate, Genes, columns_of
 from verify_rates.checks._attacks.last_resort.problems import SHAPES, START, shapes_of
 from verify_rates.checks._attacks.last_resort.space import Crowd, Space
+from verify_rates.checks._base.allowance import count, spend
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.pieces.world import ONE_BY_ONE, Sampling
 from verify_rates.checks._base.records import Numbers, Values
@@ -147,6 +148,10 @@ class Scout:
         reals = [*self.method.hyper._fields, *letters_in(self.claim.measure), "delta"]
         return self.space.whole + reals * (self.pace is Pace.SAME_PARAMETERS)
 
+    def _count(self, work: float) -> None:
+        self.work += work
+        count(work)
+
     def _step_work(self, entries: int) -> float:
         return self.calls * (CALL_WORK + ENTRY_WORK * entries)
 
@@ -154,7 +159,8 @@ class Scout:
 
     def estimates(self, genes: Genes, most_steps: int) -> dict[int, Estimate]:
         """Those of the candidates that could be run, by their columns.  The first ones go first."""
-        self.work += ADMISSION_WORK
+        self._count(ADMISSION_WORK)
+        spend(0.0)
         crowd = self.space.admitted(genes, most_steps, self.alike)
         if crowd is None:
             return {}
@@ -221,12 +227,12 @@ class Scout:
         trials = 1 if not is_random else SINGLE_TRIALS if is_singly else TRIALS
         is_slow = not self.space.premises.words.isdisjoint({*ONE_BY_ONE, "orthogonalise", "operate"}) and self._is_slow
         columns = min(ENTRIES // (problem.n * problem.d), SLOW_COLUMNS if is_slow else ENTRIES)
-        count = min(problem.count, LEAST_CANDIDATES if is_singly else max(columns // trials, LEAST_CANDIDATES))
-        crowd = crowd.take(np.arange(count))
-        job = self._job(crowd, sampling, self.pace).take(np.arange(count).repeat(trials))
+        taken = min(problem.count, LEAST_CANDIDATES if is_singly else max(columns // trials, LEAST_CANDIDATES))
+        crowd = crowd.take(np.arange(taken))
+        job = self._job(crowd, sampling, self.pace).take(np.arange(taken).repeat(trials))
         measured = (job.one_by_one if is_singly else job.side_by_side)(self.rng, True)
         entries = problem.n * problem.d * (1 if is_singly else job.problem.count)
-        self.work += measured.paths * self._step_work(entries) + SINGLE_WORK * measured.single_calls
+        self._count(measured.paths * self._step_work(entries) + SINGLE_WORK * measured.single_calls)
         self._is_slow = bool(measured.single_calls)
         return self._judged(crowd, measured, trials)
 
@@ -289,7 +295,7 @@ class Scout:
         """Whether the state after its steps comes back a little later, in a step that does not change with t."""
         crowd = estimate.crowd.take(np.array([estimate.column]))
         job = self._job(crowd, self._draws(crowd)[0], Pace.SAME_PARAMETERS).take(np.array([0]))
-        self.work += 2 * estimate.steps * self._step_work(0)
+        self._count(2 * estimate.steps * self._step_work(0))
         return job.comes_to_rest()
 
     # --- the full check ---
@@ -315,7 +321,7 @@ class Scout:
             while True:
                 self.looks += 1
                 check = check_small(self.claim, where, seed=self.seed * LOOKS + self.looks, trials=trials)
-                self.work += 2 * estimate.steps * (self._step_work(0) + trials * one_more)
+                self._count(2 * estimate.steps * (self._step_work(0) + trials * one_more))
                 assert check.bound is not None
                 if not check.evidence_against or outcome(check) is Verdict.REFUTED or check.lower <= check.bound:
                     return check

@@ -221,10 +221,15 @@ class _Search:
         return bool(ratio * damage(float(check.parameters["steps"])) > self.scout.level)
 
     def _term(self, text: str, closest: float) -> Term:
-        """A few workers can show that a term is needed, but not that it has the right power of n."""
+        """Short runs of a few workers can show that a term is needed, but not that it has the right powers of counts.
+
+        With known constants, only n stays too small for that.
+        """
         is_tested = closest >= CLOSE
-        names_n = self.claim.setting.n == "any" and "n" in letters_behind(self.claim, [text])
-        return Term(text, closest, is_tested, {}, {"n": ()} if is_tested and names_n else {})
+        counts = {"N", *self.scout.space.whole} if self.is_order else {"n"}
+        counts -= {*self.claim.lets, *self.claim.domain} - {"N"} | ({"n"} if self.claim.setting.n != "any" else set())
+        named = sorted(counts & letters_behind(self.claim, [text])) if is_tested else []
+        return Term(text, closest, is_tested, {}, dict.fromkeys(named, ()))
 
     def _coverage(self, largest: float = math.inf) -> Coverage:
         seen, setting, premises = self.scout.seen, self.claim.setting, self.scout.space.premises

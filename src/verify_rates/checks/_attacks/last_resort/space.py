@@ -37,6 +37,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._assumed import WEIGHT_LETTERS
+from verify_rates.theory._letters.workers import factor_of
 from verify_rates.theory.claims import COMPRESSORS, Claim
 
 UPPER_LIMITS = (*NOISES, *SPREADS, "zeta2_star", "G2", "M")  # a problem may stay below them
@@ -109,7 +110,7 @@ class Space:
     def _measured_letters(self) -> set[str]:
         claim = self.claim
         letters = {*UPPER_LIMITS, *START_LETTER.values(), "E0", "L_max", "mu_min", "kappa", *claim.assume}
-        letters.update(WEIGHT_LETTERS * claim.setting.weights)
+        letters.update(claim.exact_letters)
         letters |= {"sigma"} if claim.setting.noise and "sigma2" not in claim.lets else set()
         if (
             "V0" in letters_behind(claim, [*self.conditions, *claim.lets.values()])
@@ -168,7 +169,7 @@ class Space:
         named = letters_behind(self.claim, [self.claim.bound])
         standard = {*STEP_SIZES, *named, *self.of_every_search}
         own = [name for name in self.genes if name.isidentifier() and name not in standard]
-        return own + [WEIGHT] * (WEIGHT in self.genes and named.isdisjoint(WEIGHT_LETTERS))
+        return own + [WEIGHT] * (WEIGHT in self.genes and named.isdisjoint((*WEIGHT_LETTERS, factor_of("w_i", 1))))
 
     @property
     def of_every_search(self) -> set[str]:
@@ -206,7 +207,8 @@ class Space:
 
     def _declared(self, actual: Mapping[str, ndarray | float], values: Genes) -> Genes:
         """The constants of the problem as the claim gets them, with few digits where they are upper limits."""
-        letters = {name: np.asarray(value) for name, value in actual.items() if name in self.measured}
+        zeros = np.zeros_like(values["n"])
+        letters = {name: zeros + value for name, value in actual.items() if name in self.measured}
         for name in letters.keys() & {*UPPER_LIMITS, *self.claim.assume}:
             letters[name] = with_digits(letters[name] * (1 - 1e-12), 4, np.ceil)
         if "sigma" in letters:

@@ -25,10 +25,11 @@ from verify_rates.checks._attacks.growth.trends import listed
 from verify_rates.checks._attacks.orders import at_its_strictest
 from verify_rates.checks._attacks.quantified.allowed import is_allowed
 from verify_rates.checks._attacks.quantified.choices import Choice, choices, hardness, with_choice
-from verify_rates.checks._attacks.quantified.opponent import MOST_WORK, Opponent, Spent
+from verify_rates.checks._attacks.quantified.opponent import MOST_WORK, Opponent
 from verify_rates.checks._attacks.quantified.rays import against_every_value, in_the_limit
 from verify_rates.checks._attacks.quantified.sweep import Sweep
 from verify_rates.checks._attacks.reading import OrderReading
+from verify_rates.checks._base.allowance import OutOfWork
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, names_in
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.letters import NotApplicable
@@ -126,7 +127,7 @@ class _Game:
         """Another choice that does better where this one failed; or else the same one, further into the limits."""
         others = untried[1:] if self.conditions or not self.limits else []
         if constants and others:
-            with suppress(Spent):
+            with suppress(OutOfWork):
                 others = self._survivors(others, constants)
         if (constants and others) or not (conditions := next(self.stricter, None)):
             return others
@@ -172,7 +173,7 @@ class _Game:
             return checks
         if _changes_the_count(self.claim):
             return []
-        with suppress(Spent):
+        with suppress(OutOfWork):
             if constants and self.claim.exists:
                 sweeps = against_every_value(self.opponent, constants)
                 checks = self._of_sweeps(sweeps) if sweeps else []

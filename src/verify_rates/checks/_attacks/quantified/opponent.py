@@ -21,6 +21,7 @@ from verify_rates.checks._attacks.growth.needs import TOO_LARGE
 from verify_rates.checks._attacks.last_resort.search import worst_run
 from verify_rates.checks._attacks.points.summands import LARGEST_CONSTANT, least_constant
 from verify_rates.checks._attacks.reading import HETEROGENEITY, NOISE, START
+from verify_rates.checks._base.allowance import OutOfWork, spend
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.letters import NotApplicable
@@ -40,11 +41,12 @@ STEEPER = 4  # one half of the workers than the other
 ROOM = 2  # a box is so many times as wide as the start or a worker's minimiser
 INSIDE = 0.999  # of the limits, against rounding
 MOST_WORK = 1200  # for one claim; an exact run counts once for each field of the state
+UNIT_SECONDS = 0.005  # beyond what the full check counts
 SMALL_SECONDS, SMALL_WORK, MOST_SMALL_STEPS = 0.2, 20, 2048  # of one search on small problems
 
 
-class Spent(Exception):
-    """The opponent has used up its work."""
+class Spent(OutOfWork):
+    """The opponent has used up its own work."""
 
 
 class Attempt(NamedTuple):
@@ -164,6 +166,7 @@ class Opponent:
 
     def _spend(self, work: int) -> None:
         self.work += work
+        spend(UNIT_SECONDS * work)
         if self.work > MOST_WORK:
             raise Spent
 

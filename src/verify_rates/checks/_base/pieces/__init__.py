@@ -6,4 +6,5 @@ The last axis of every array counts problems, so that many of them run side by s
     problem    workers with these functions, and their noise, compressor, graph and weights
     world      the operations of a step on such problems
     assumed    the constant of a paper's own assumption
+    kinds      the constants of each worker
 """

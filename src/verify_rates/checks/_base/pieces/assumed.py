@@ -2,7 +2,8 @@
 
 Usually that function is a quadratic form in x, in the gradients at x and at x*, and in their noise, plus multiples of
 the gap.  It is then a quadratic between any two knots, in each coordinate, and its supremum is known for sure.
-A vector is the sum of a shared part and a deviation from the workers' mean, and these are orthogonal.
+A vector is the sum of a shared part and a deviation from the workers' mean, and these are orthogonal in the mean.
+For a single worker they are not, and its deviation is a multiple of their root mean square.
 Any other function is only tried at many points.
 """
 
@@ -36,13 +37,32 @@ _Key = TypeVar("_Key")
 
 
 class Workers(NamedTuple):
-    """What an assumption can see.  ``w2`` is the sum of the squared weights."""
+    """What an assumption can see.  ``w2`` is the sum of the squared weights.
+
+    If it is about one worker, ``kind`` is 1 or 2, and ``weight`` is that worker's.
+    """
 
     functions: Pieces
     w2: Number
     sigma2: Number
     mixing: Number
     is_sum: bool
+    kind: int = 0
+    weight: Number = 0.0
+
+    @np.errstate(all="ignore")
+    def scale(self, atom: _Atom) -> Number:
+        """The worker's own part over the one that ``_line`` gives."""
+        if not (self.kind and atom.is_deviation) or atom.name == NOISE:
+            return 1.0
+        share = self.functions.share
+        odds = np.where(share < 1, np.sqrt((1 - share) / share), 1.0)
+        return odds if self.kind == 1 else -1 / odds
+
+    def covariance(self, a: _Atom, b: _Atom) -> Number:
+        """Of two parts of the same noise."""
+        weight = self.weight if self.kind else self.w2
+        return self.sigma2 * (self.w2, weight - self.w2, 1 - 2 * weight + self.w2)[a.is_deviation + b.is_deviation]
 
 
 class _Atom(NamedTuple):
@@ -153,7 +173,8 @@ class _Forms(World):
         return _Measured({GAP: float(self._is_at_x("gap", x))})
 
     def inner(self, a: _Vector, b: _Vector) -> _Measured:
-        pairs = ((left, right) for left in a.parts for right in b.parts if left[1:] == right[1:])
+        pairs = [(left, right) for left in a.parts for right in b.parts if left.call == right.call]
+        pairs = [(left, right) for left, right in pairs if self.workers.kind or left.is_deviation == right.is_deviation]
         products = (_Measured({(min(pair), max(pair)): a.parts[pair[0]] * b.parts[pair[1]]}) for pair in pairs)
         return sum(products, _Measured({}))
 
@@ -179,17 +200,30 @@ def sure_constant(function: Callable[..., object], keywords: Mapping[str, Number
         if key == ONE:
             constant = weight
         elif isinstance(key, tuple) and key[0].name == NOISE:
-            noise = noise + weight * workers.sigma2 * (1 - workers.w2 if key[0].is_deviation else workers.w2)
+            noise = noise + weight * workers.covariance(*key)
         else:
-            summands.append(weight * _polynomial(key, workers.functions))
-    return np.maximum(_supremum(summands, workers.functions) + constant + np.maximum(noise, 0.0), 0.0)
+            scale = workers.scale(key[0]) * workers.scale(key[1]) if isinstance(key, tuple) else 1.0
+            summands.append(weight * scale * polynomial(key, workers.functions))
+    return np.maximum(supremum(summands, workers.functions) + constant + np.maximum(noise, 0.0), 0.0)
 
 
 @functools.lru_cache(maxsize=1024)
 def constant_of_parabolas(
-    function: Callable[..., object], keywords: tuple[tuple[str, float], ...], problem: Parabolas, is_sum: bool
+    function: Callable[..., object],
+    keywords: tuple[tuple[str, float], ...],
+    problem: Parabolas,
+    is_sum: bool,
+    kind: int = 0,
 ) -> float:
-    """Infinite unless it is known for sure.  The parabolas are mirrored, so that a kink lies to the right of 0."""
+    """Infinite unless it is known for sure."""
+    weight = 1 / problem.n
+    workers = Workers(functions_of(problem), weight, problem.sigma2, problem.mixing, is_sum, kind, weight)
+    constant = sure_constant(function, dict(keywords), workers)
+    return math.inf if constant is None else constant.item()
+
+
+def functions_of(problem: Parabolas) -> Pieces:
+    """The parabolas are mirrored, so that a kink lies to the right of 0."""
     has_box = math.isfinite(problem.box)
     box = problem.box if has_box else problem.knee + 1
     curvatures = []
@@ -201,11 +235,7 @@ def constant_of_parabolas(
     offsets = problem.offsets()
     numbers = [np.array(part, float)[..., None, None] for part in (knots, curvatures, offsets[-1] - offsets[0], 0.0)]
     numbers.append(np.array([problem.sizes[0] / problem.n]))
-    functions = Pieces(*numbers)
-    constant = sure_constant(
-        function, dict(keywords), Workers(functions, 1 / problem.n, problem.sigma2, problem.mixing, is_sum)
-    )
-    return math.inf if constant is None else constant.item()
+    return Pieces(*numbers)
 
 
 def _line(atom: _Atom, functions: Pieces) -> tuple[ndarray, ndarray]:
@@ -220,7 +250,7 @@ def _line(atom: _Atom, functions: Pieces) -> tuple[ndarray, ndarray]:
     return functions.tilt + functions.mean_rises, functions.mean_curvatures
 
 
-def _polynomial(key: str | tuple[_Atom, _Atom], functions: Pieces) -> ndarray:
+def polynomial(key: str | tuple[_Atom, _Atom], functions: Pieces) -> ndarray:
     """The coefficients of 1, u and u^2 on every stretch."""
     if not isinstance(key, tuple):
         return np.array([functions.heights, functions.mean_rises, functions.mean_curvatures / 2])
@@ -229,7 +259,7 @@ def _polynomial(key: str | tuple[_Atom, _Atom], functions: Pieces) -> ndarray:
 
 
 @np.errstate(all="ignore")
-def _supremum(summands: list[ndarray], functions: Pieces) -> ndarray:
+def supremum(summands: list[ndarray], functions: Pieces) -> ndarray:
     """Each coefficient is rounded in the direction that raises the polynomial."""
     zero = np.zeros((3, *functions.anchors.shape))
     q0, q1, q2 = sum(summands, zero)

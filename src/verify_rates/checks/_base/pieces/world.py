@@ -167,9 +167,9 @@ class SideBySide(ArrayWorld):
     def prox(self, v: ndarray, gamma: Number) -> ndarray:
         return super().prox(v, cast(float, gamma))
 
-    def _proximal(self, v: ndarray, gamma: Number) -> ndarray:
-        """The inverse of ``x + gamma*grad f_i(x)`` is linear between the images of the knots."""
-        rises = 1 + gamma * self.curvatures
+    def _proximal(self, v: ndarray, gamma: Number, a: Number = 1.0) -> ndarray:
+        """The inverse of ``a*x + gamma*grad f_i(x)`` is linear between the images of the knots, if it rises."""
+        rises = a + gamma * self.curvatures
         rises = np.where(rises > 0, rises, math.nan)
         ways = np.clip(self.anchors[:, None] - self.anchors, self.least, self.most)
         images = gamma * self.slopes + (rises * ways).sum(axis=1)
@@ -198,9 +198,11 @@ class SideBySide(ArrayWorld):
 
     def implicit(self, v: ndarray, a: Number, weights: Mapping[str, Number]) -> ndarray:
         if self.first in weights:
-            if len(weights) > 1 or not np.all(a > 0):
+            if len(weights) > 1:
                 self.refuse("implicit", f"the search solves it for {self.first} alone, or for the other terms")
-            return self.prox(v / a, weights[self.first] / a)
+            if v.ndim == 1 and self.small.n > 1:
+                self.refuse("implicit", "a run solves it at every worker's own point; write spread(w, v) for v")
+            return self._proximal(np.atleast_2d(v), weights[self.first], a).reshape(v.shape)
         terms = [(weight, self._other(name)) for name, weight in weights.items()]
         corner = sum(weight * term.corner for weight, term in terms)
         curvature = a + sum(weight * term.curvature for weight, term in terms)

@@ -9,6 +9,7 @@ from functools import partial
 
 import numpy as np
 
+from verify_rates.checks._base.allowance import count
 from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.arrays import on_arrays
 from verify_rates.checks._base.bowls import KIND, Plane
@@ -17,7 +18,7 @@ from verify_rates.checks._base.meanings import keep_defaults
 from verify_rates.checks._base.points import steps_of
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.verdicts import RTOL_SDP, Check
-from verify_rates.checks._by_runs.parabolas import needs_start, run_of
+from verify_rates.checks._by_runs.parabolas import Samplings, needs_start, run_of
 from verify_rates.checks._by_runs.plane.premises import OF_ONE_VECTOR, Premises
 from verify_rates.checks._by_runs.plane.run import Stretch, at_the_start, stretches
 from verify_rates.checks._by_runs.runs import ratio_text
@@ -27,6 +28,7 @@ from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 from verify_rates.theory.claims import Claim, Point
 
 ROUNDING = 1e-11  # of a point, relative to the start; a long run adds up many roundings
+STEP_SECONDS = 1e-7
 NUDGE = 1 - 1e-12  # a value counts only if a run from such a multiple of the start reaches it too
 
 
@@ -41,11 +43,11 @@ def _scheduled(text: str, values: Numbers, times: np.ndarray) -> np.ndarray:
     return numbers
 
 
-def run_on(claim: Claim, plane: Plane, values: Numbers) -> Run:
+def run_on(claim: Claim, plane: Plane, values: Numbers, known: Samplings | None = None) -> Run:
     """What is run at these letters.  A schedule takes an array of times."""
     schedules = {name: partial(_scheduled, text, values) for name, text in _schedules(claim).items()}
     hyper = get_method(claim.method).hypers(**hyper_of(claim, {**values, **schedules}))
-    return run_of(claim, Parabolas(n=plane.n, sigma2=plane.sigma2), hyper, values, needs_start(claim))
+    return run_of(claim, Parabolas(n=plane.n, sigma2=plane.sigma2), hyper, values, needs_start(claim), known)
 
 
 def rounding_of(claim: Claim, run: Run, plane: Plane) -> float:
@@ -67,6 +69,7 @@ def letters_at(claim: Claim, where: Point) -> tuple[Plane, Values]:
 
 
 def end_of(run: Run, plane: Plane) -> Stretch:
+    count(STEP_SECONDS * run.steps)
     return deque(stretches(run, plane), maxlen=1)[0]
 
 

@@ -17,11 +17,13 @@ import numpy as np
 from verify_rates.checks._base.arithmetic import formula
 from verify_rates.checks._base.bowls import Plane
 from verify_rates.checks._base.ignored import free_names, letters_of
+from verify_rates.checks._base.pieces.kinds import speaks_of_hessians
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.ties import impossible
 from verify_rates.checks._base.verdicts import RTOL_RUN
-from verify_rates.checks._by_runs.parabolas import START_LETTER
+from verify_rates.checks._by_runs.parabolas import START_LETTER, exact_letters_of
 from verify_rates.errors import Unsupported
+from verify_rates.theory._quadratic.parabolas import Parabolas
 from verify_rates.theory._sums import USUAL
 from verify_rates.theory.claims import CONTRACTION, Claim
 
@@ -45,7 +47,8 @@ class Premises:
         self.of_classes = claim.setting.letters
         self.assumed = letters_of(claim) - free_names(claim) - (self.of_classes - {"G2"})
         unknown = sorted(self.assumed & {"D", "E0", "d", "L", "mu"})  # the last two, if no class has them
-        unknown += sorted(self.assumed & claim.own_constants)
+        unknown += sorted(self.assumed & claim.own_constants - claim.exact_letters)
+        unknown += ["Hessians"] * speaks_of_hessians(claim)
         reasons = {
             "is no upper bound on a measure": claim.relation != "<=" or claim.check or claim.measure == CONTRACTION,
             "reads the whole run": claim.take == "run" or claim.initial == "gap_to_last",
@@ -69,6 +72,7 @@ class Premises:
         x0 = np.array([plane.x0])
         letters = dict.fromkeys(ABSENT, 0.0) | dict.fromkeys(NOISES, plane.sigma2)
         letters |= {"n": plane.n, "R2": plane.x0**2, "G0": float(abs(plane.first.gradient(x0)[0]) ** 2)}
+        letters |= exact_letters_of(self.claim, Parabolas(n=plane.n))
         if math.isfinite(gap := float(plane.gap(x0)[0])):
             letters["F0"] = gap
         if self.claim.setting.noise and "sigma2" not in self.claim.lets:
@@ -100,6 +104,8 @@ class Premises:
             yield "the noise exceeds G2", values.get("G2", math.inf) >= plane.sigma2
         for letter, actual in self.constants(plane).items():
             yield f"the problem exceeds {letter}", actual <= values[letter] * room
+            if letter in self.claim.exact_letters:
+                yield f"the problem has another {letter}", values[letter] <= actual * room
         first = next(iter(classes.values()))
         steepest = plane.first.steepest(reach if first.mu > 0 else math.inf)  # then it is bounded along a run only
         yield "the gradients are too large", steepest <= self.largest_slope(values, plane.sigma2) * room

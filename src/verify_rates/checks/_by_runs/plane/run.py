@@ -22,7 +22,7 @@ with later():
     from verify_rates.checks._by_runs.plane import kernels
 
 CHUNK = 2**13  # steps whose arrays fit into the cache
-MOST_STEPS = 4 * 10**7
+MOST_STEPS = 10**8
 MOST_COEFFICIENTS = 8e8  # in all steps of a run: about five seconds
 
 

@@ -22,6 +22,7 @@ from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.arrays import on_arrays
 from verify_rates.checks._base.ignored import free_names, letters_of
 from verify_rates.checks._base.pieces.assumed import Workers, estimated_constant, sure_constant
+from verify_rates.checks._base.pieces.kinds import Kinds, is_smooth
 from verify_rates.checks._base.pieces.problem import Form, Simple, Small
 from verify_rates.checks._base.pieces.world import Number
 from verify_rates.checks._base.ties import PARTS
@@ -34,7 +35,6 @@ from verify_rates.solvers._sums import Written
 from verify_rates.solvers._traced.graph import Untraceable
 from verify_rates.solvers._worker_weights import UNWEIGHTED_WORDS
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._assumed import WEIGHT_LETTERS
 from verify_rates.theory._sums import USUAL
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim
@@ -44,7 +44,6 @@ Letters = Mapping[str, Number]
 NOISES = ("sigma2", "sigma2_star", "sigma2_sup")
 SPREADS = ("zeta2", "zeta2_sup", "zeta2_affine")
 AT_LEAST = ("delta", "mu_min")  # a problem may exceed these letters, and must not exceed any other
-EXACT = ("n", "d", *WEIGHT_LETTERS)
 RENAMED = ("M", "E0", "sigma", "rho", "L_max", "mu_min", "kappa", "V0")  # a definition may give these another meaning
 UNKNOWN = {"D", "lam_2", "lam_m"}
 PROXIMAL = {"prox", "prox_of", "implicit"}
@@ -188,9 +187,8 @@ class Premises:
             letters["rho"] = problem.mixing**2
         if letter := COMPRESSORS.get(setting.compressor):
             letters[letter] = problem.compressor_constants()[letter]
-        if setting.weights:
-            weights = problem.weights
-            letters |= {"w2": (weights**2).sum(axis=0), "w_max": weights.max(axis=0), "w_min": weights.min(axis=0)}
+        if names := self.claim.exact_letters:
+            letters |= Kinds(functions, problem.kinds.count(0), problem.n, is_smooth(self.claim)).letters(names)
         letters |= {name: self._own_constant(name, problem, values) for name in self.claim.assume}
         needed = self.assumed | {"n", "d", COMPRESSORS.get(setting.compressor)}
         return {name: value for name, value in letters.items() if name in needed}
@@ -205,7 +203,9 @@ class Premises:
         zeros = np.zeros(problem.count)
         keywords = {keyword: zeros + value_of(text, known) for keyword, text in assumption.keywords.items()}
         w2 = (problem.weights**2).sum(axis=0)
-        workers = Workers(problem.functions, w2, problem.sigma2, problem.mixing, bool(self.others))
+        weight = problem.weights[problem.kinds.index(max(problem.kinds) if assumption.kind == 2 else 0)]
+        is_sum = bool(self.others)
+        workers = Workers(problem.functions, w2, problem.sigma2, problem.mixing, is_sum, assumption.kind, weight)
         single = {keyword: value.item() for keyword, value in keywords.items()} if problem.count == 1 else keywords
         constant = sure_constant(assumption.function, single, workers)
         if constant is not None:
@@ -214,6 +214,8 @@ class Premises:
             first = {keyword: value[0].item() for keyword, value in keywords.items()}
             if sure_constant(assumption.function, first, workers) is not None:
                 return self._one_by_one(name, problem, known)
+        if assumption.kind:
+            raise Unsupported(f"{assumption.name} is about each worker, so it must add up squared norms and gaps")
         self.is_sure = False
         return estimated_constant(assumption, keywords, problem, self.first.name)
 
@@ -235,8 +237,9 @@ class Premises:
         yield from self._of_the_functions(problem, values)
         yield from self._of_the_workers(problem)
         for name, value in actual.items():
-            if name in EXACT:
-                yield f"the problem has another {name}", np.isclose(value, values[name], rtol=RTOL_RUN, atol=0)
+            if name in ("n", "d", *self.claim.exact_letters):
+                is_same = np.isclose(value, values[name], rtol=RTOL_RUN, atol=0)
+                yield f"the problem has another {name}", np.isfinite(value) & is_same
             elif name in AT_LEAST:
                 yield f"the problem does not reach {name}", values[name] <= value + RTOL_RUN * np.abs(value)
             else:

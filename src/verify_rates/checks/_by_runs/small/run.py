@@ -33,7 +33,7 @@ class Measured(NamedTuple):
     Attributes
     ----------
     values : one row, or one for each step if the best step counts.  They are NaN if the run left its radius.
-    largest : the largest number that the measure has used.
+    largest : the largest number that the measure has used, also at the start.
     paths, single_calls : as the world counts them.
     """
 
@@ -146,7 +146,9 @@ class _Run:
         V0 = np.full(problem.count, math.nan)
         if needs_start(claim):
             V0 = self._reader(claim.initial)(*next(self._states()))
-        values = self._taken(self._reader(claim.measure))
+        read = self._reader(claim.measure)
+        read(*next(self._states()))  # rounding leaves a share of the start, even if a step has all but cancelled it
+        values = self._taken(read)
         stays = world.reach.reshape(problem.d, -1).max(axis=0) <= problem.radius
         largest = np.broadcast_to(world.largest, world.problem.d)[: problem.count]
         return Measured(np.where(stays, values, math.nan), V0, largest, world.drew, world.paths, world.single_calls)

@@ -33,17 +33,16 @@ def gap_of(x, of):
     return np.sum(WEIGHTS @ values)"""
 PROX = """\
 def prox_of(v, gamma, of="", error=0):
-    if of not in ("", FIRST):
-        return implicit(v, 1, {of: gamma})
-    x = 0
-    for start, low, high, curvature in zip(STARTS, [-inf, *KNOTS], [*KNOTS, inf], CURVATURES):
-        x = x + np.clip((v - start - gamma * full_grad(start)) / (1 + gamma * curvature), low - start, high - start)
-    return x.reshape(v.shape)
+    return implicit(v, 1, {of or FIRST: gamma})
 
 
 def implicit(v, a, weights):
     if FIRST in weights:
-        return prox_of(v / a, weights[FIRST] / a)
+        x, gamma = 0, weights[FIRST]
+        for start, low, high, curvature in zip(STARTS, [-inf, *KNOTS], [*KNOTS, inf], CURVATURES):
+            way = (v - a * start - gamma * full_grad(start)) / (a + gamma * curvature)
+            x = x + np.clip(way, low - start, high - start)
+        return x.reshape(v.shape)
     curvature, corner = (sum(weight * OTHERS[of][k] for of, weight in weights.items()) for k in (0, 1))
     x = (v - np.clip(v, -corner, corner)) / max(a + curvature, 1e-300)
     return np.clip(x, max(OTHERS[of][2] for of in weights), min(OTHERS[of][3] for of in weights))

@@ -25,6 +25,7 @@ from verify_rates.solvers._traced.measure import all_graphs
 from verify_rates.solvers.words import Kind
 from verify_rates.theory._letters.of_claims import parse
 from verify_rates.theory._letters.own import NAME, aliases_in, renamings
+from verify_rates.theory._letters.workers import FACTORS, KINDS, SHARE, formulas_of_kinds, worker_letters
 from verify_rates.theory.claims import Claim
 
 MOST_STEPS, MOST_NUMBERS = 3e7, 3e9  # of a script: its steps, and these times its workers; about ten minutes
@@ -112,13 +113,27 @@ def in_words(claim: Claim, witness: Json) -> str:
         f"Take {example.problem}. Run {example.method.name}{hyper and ' with '}{hyper}. "
         f"After {count_in_words(example.steps)} step{'s' * (example.steps > 1)} the left side is {value}{sample}, "
         f"and the bound is {bound}{' for ' * bool(letters)}{', '.join(letters)}."
-    ) + "".join(f" The problem meets the assumption {text}." for text in _assumptions(claim, example))
+    ) + "".join((*_of_each_worker(claim, example), *_assumptions(claim, example)))
+
+
+def _of_each_worker(claim: Claim, example: Example) -> Iterator[str]:
+    """The two kinds of workers come in the order in which the problem names them."""
+    assumed = [assumption.name for assumption in claim.assume.values()]
+    parts = []
+    for letter in worker_letters(claim.letters):
+        texts = formulas_of_kinds(letter, assumed, claim.setting.noise)
+        values = dict.fromkeys(_shown(formula(text)(example.constants)) for text in texts)
+        parts.append(f"{renamings(claim.letters).get(letter, letter)} = {' and '.join(values)}")
+    if parts:
+        yield f" The workers have {', '.join(parts)}."
 
 
 def _assumptions(claim: Claim, example: Example) -> Iterator[str]:
     for name, assumption in claim.assume.items():
         keywords = {keyword: _shown(formula(text)(example.constants)) for keyword, text in assumption.keywords.items()}
-        yield assumption.in_words(f"{assumption.name} = {_shown(example.constants[name])}", keywords)
+        constant = assumption.name if assumption.kind else f"{assumption.name} = {_shown(example.constants[name])}"
+        if assumption.kind < len(KINDS):
+            yield f" The problem meets the assumption {assumption.in_words(constant, keywords)}."
 
 
 def _needed_values(claim: Claim, witness: Json, example: Example) -> dict[str, float]:
@@ -126,6 +141,7 @@ def _needed_values(claim: Claim, witness: Json, example: Example) -> dict[str, f
     in_own_letters = {name for meaning in claim.letters.values() for name in NAME.findall(meaning)}
     of_the_class = claim.setting.letters
     needed = letters_in_texts(claim) - {"N", "t", *claim.lets, *in_own_letters}
+    needed -= {SHARE, *FACTORS, *(name for name, assumption in claim.assume.items() if assumption.kind)}
     needed |= {*of_the_class, *claim.unknown_constants}
     values = witness["point"] | {name: value for name, value in example.constants.items() if name not in claim.lets}
     values |= {name: value for name, value in _start_of_instance(witness).items() if name not in values}
