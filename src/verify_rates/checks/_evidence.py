@@ -153,10 +153,10 @@ def _for_all_parameters(result: Result, suite: str, allowance: Allowance) -> Res
     seconds = seconds_for(suite, allowance.budget.left) * is_searched
     if seconds:
         announce(_controlled(result))
-    try:
-        scope = (scope_when_tuned if claim.exists else scope_of)(claim, Source(kept_of(claim), seconds))
-    except TypeError as fault:  # the evidence stands, since a proof could only have added to it
-        return replace(result, message=f"{result.message}; but the search for a proof broke: TypeError: {fault}")
+    source = Source(kept_of(claim), seconds)
+    scope = (scope_when_tuned if claim.exists else scope_of)(claim, source)
+    if scope is None and source.faults:  # the evidence stands, since a proof could only have added to it
+        return replace(result, message=f"{result.message}; but the search for a proof broke: {source.faults[0]}")
     if scope is None:
         return result
     proved = f"proved in fractions {scope.text}"

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import NamedTuple
@@ -91,6 +91,7 @@ class Source:
 
     kept: Mapping[str, Path]
     seconds: float = 0.0
+    faults: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
         self._budget = work.Budget(self.seconds)
@@ -100,6 +101,15 @@ class Source:
         """Seconds."""
         return self._budget.left
 
+    @contextmanager
+    def attempt(self) -> Iterator[None]:
+        """One that may fail.  If it breaks, the others go on, and the fault is kept for the answer."""
+        try:
+            with suppress(*FAILURES):
+                yield
+        except TypeError as fault:
+            self.faults.append(f"TypeError: {fault}")
+
     def candidates(self, part: Part) -> Iterator[Json]:
         """Certificates that may serve."""
         if part.name in self.kept:
@@ -108,7 +118,7 @@ class Source:
             return
         guesses = dict.fromkeys(part.claim.unknown_constants, GUESS)
         for bound in proposals(part):
-            with suppress(*FAILURES):
+            with self.attempt():
                 yield certificate_of(prove(part.statement(bound, guesses), self.left * SHARE_OF_A_TRY))
 
     def has(self, *names: str) -> bool:
@@ -142,9 +152,10 @@ def scope_of(claim: Claim, source: Source) -> Scope | None:
 
 def _scope(claim: Claim, source: Source, conditions: Sequence[str]) -> Scope | None:
     """The conditions stand for those that hide a constant."""
-    try:
+    numbers = None
+    with source.attempt():
         count, numbers = numbers_of(claim)
-    except FAILURES:
+    if numbers is None:
         return None
     proof = _over_count(claim, source, count, numbers)
     readings = proof.readings.values()
@@ -177,18 +188,17 @@ class _Proof:
 
     def covers(self, name: str, **counts: int) -> bool:
         """Add the theorems for these values, if there are any.  Values that the claim excludes need none."""
-        try:
+        with self.source.attempt():
             values = {count: sp.Integer(value) for count, value in counts.items()}
             reading = read(self.claim, {**self.numbers, **values}, name)
             if all(part.is_empty for part in reading.parts):
                 return True
             own = [one for part in reading.parts for one in _covered(part, reading, self.source)]
             self.constants = _constants([*self.proved, *own])
-        except FAILURES:
-            return False
-        self.proved += own
-        self.readings[name] = reading
-        return True
+            self.proved += own
+            self.readings[name] = reading
+            return True
+        return False
 
 
 def _over_count(claim: Claim, source: Source, count: str, numbers: Numbers) -> _Proof:
@@ -221,7 +231,7 @@ def _covered(part: Part, reading: ClaimInParts, source: Source, depth: int = 0) 
     is_tried = False
     for certificate in source.candidates(part):
         is_tried = True
-        with suppress(*FAILURES):
+        with source.attempt():
             proved = _accepted(part, reading, certificate)
             faces = _faces_left_out(proved.part, certificate)
             return [proved, *(one for face in faces for one in _covered(face, reading, source, depth))]
