@@ -12,6 +12,8 @@ import verify_rates as vr
 from verify_rates._pages.words import typeset
 from verify_rates.checks._attacks.last_resort import search
 from verify_rates.checks._attacks.last_resort.search import searched
+from verify_rates.checks._attacks.quantified.allowed import is_allowed
+from verify_rates.checks._attacks.quantified.choices import choices
 from verify_rates.checks._base.arithmetic import formula
 from verify_rates.checks._base.pieces.problem import USUAL, Small
 from verify_rates.checks._base.verdicts import Verdict
@@ -294,3 +296,8 @@ def test_the_page_shows_a_call_over_the_workers_as_it_was_typed(tmp_path):
     assert "max" in typeset(theorem, "2/Max(L_i)")
     vr.write_html(vr.check([theorem], jobs=1), tmp_path / "page.html")
     assert "over_workers" not in (tmp_path / "page.html").read_text(encoding="utf-8")
+
+
+def test_a_step_size_may_exist_below_a_mean_over_the_workers():
+    theorem = claim("gd", "mean(L_i)*R2/N", measure="function_gap", exists={"gamma": "gamma <= 1/mean(L_i)"})
+    assert is_allowed(theorem, next(choices(theorem)))

@@ -16,6 +16,7 @@ from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, comparisons
 from verify_rates.checks._base.records import Numbers
 from verify_rates.theory._letters.own import quantifiers_in
 from verify_rates.theory._letters.printed import ACCURACY, LARGE
+from verify_rates.theory._letters.workers import SHARE
 from verify_rates.theory.claims import Claim
 
 POINTS = 600
@@ -51,7 +52,7 @@ def _drawn(claim: Claim, names: Collection[str], draws: random.Random) -> Number
             point[name] = round(large)
         elif name in ("t", "tau"):
             point[name] = round(large) - 1
-        elif name in ("delta", "p"):
+        elif name in ("delta", "p", SHARE):
             point[name] = 1 / large
         elif name in ("rho", "beta"):
             point[name] = 1 - 1 / large
