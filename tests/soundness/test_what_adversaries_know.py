@@ -4,6 +4,7 @@ Each adversary that a printed assumption allows must stay below the bound.  Each
 so the text has to exclude that one.  All functions are x^2/2, or that plus a slope, and the noise is 1 or -1.
 """
 
+import json
 import subprocess
 import sys
 
@@ -12,6 +13,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.checks.reports._counterexamples.written import script_of
+from verify_rates.checks.reports.witness import stored
 
 pytestmark = pytest.mark.slow
 SEEDS = 32
@@ -158,7 +160,9 @@ def test_check_refutes_a_step_that_forgets_the_ages(tmp_path):
     (result,) = vr.check([forgetful]).results
     assert result.verdict.value == "refuted"
     assert "stale models" in result.counterexample
-    (tmp_path / "run.py").write_text(script_of(forgetful, result.check.witness))
+    witness = next(check.witness for check in result.checks if check.witness)
+    assert vr.replay(json.loads(json.dumps(stored(forgetful.id, witness))), forgetful).reproduced
+    (tmp_path / "run.py").write_text(script_of(forgetful, witness))
     assert subprocess.run([sys.executable, tmp_path / "run.py"], check=False).returncode == 0
 
 
