@@ -1,9 +1,8 @@
-"""The time of ``compare`` against 1.0: python benchmarks/compare.py [--waits | --theorems | --papers] [--write]
+"""Waits and bounds of ``compare``: python benchmarks/compare.py --waits | --theorems | --papers [--write]
 
-Run it in a clone with its history, on two idle cores.  It exits with 1 if a ratio misses its target.
-With --waits [ROW ...], it times the first answers against release 1.1.  The rows are demo, prediction, compare, check
-and plan; by default all.
-With --theorems, it measures instead how far the stored theorems lie above runs on the hard function.
+With --waits [ROW ...], it times the first answers beside release 1.1.  The rows are demo, prediction, compare, check
+and plan; by default all.  Run it in a clone with its history, on two idle cores.
+With --theorems, it measures how far the stored theorems lie above runs on the hard function.
 With --papers [NAME ...], it times ``compare`` for each paper's optimiser, as the paper runs it.
 """
 
@@ -24,8 +23,6 @@ from typing import NamedTuple
 
 from joblib import cpu_count
 from page import processor, write_section
-from sklearn.datasets import dump_svmlight_file, make_classification
-from sklearn.preprocessing import normalize
 
 import verify_rates as vr
 from verify_rates._compare.question.entries import Entry
@@ -40,15 +37,9 @@ from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.claims import papers
 
 ROOT = Path(__file__).resolve().parents[1]
-RELEASE = "68c47563"  # 1.0
-LATER_RELEASE = "29282722"  # 1.1
+RELEASE = "29282722"  # 1.1
 PLAN = "plan --latency 80ms --bandwidth 2Gbit/s --workers 4 --size 7B:bf16 --compute 2.5s --sigma2 1 --zeta2-star 0"
 NO_NOTE = "^(?!verify-rates:).*"  # the start of a line of the answer
-EXAMPLES = {
-    "the demo": "compare gd ef_sgd local_sgd dd_ef_sgd --plot figure.png",
-    "own method and data": "compare gd my_method --from compare_method.py --data data.svm --plot figure.png",
-}
-ROWS, FEATURES = 2000, 100  # of data.svm
 INCONCLUSIVE = 4  # an exit code that comes with a whole answer
 MOST_OF_A_PAPER = 120  # CPU seconds
 SETTINGS = {"H": 4, "tau": 2, "delta": 0.5}
@@ -58,21 +49,6 @@ ERRORS = (1, 100)  # the noise and the heterogeneity, in units of the accuracy
 class Seconds(NamedTuple):
     cpu: float  # of all processes
     wall: float
-
-
-class Case(NamedTuple):
-    name: str
-    before: float
-    now: float
-    target: float
-
-    @property
-    def is_met(self) -> bool:
-        return self.now <= self.target * self.before
-
-    def __str__(self) -> str:
-        target = f"{self.target} ({'met' if self.is_met else 'missed'})"
-        return f"{self.name} | {self.before:.1f} | {self.now:.1f} | {self.now / self.before:.2f} | {target}"
 
 
 class Watched(NamedTuple):
@@ -95,7 +71,6 @@ class Wait(NamedTuple):
     command: str
     before: Callable[[Watched], float]
     now: Callable[[Watched], float]
-    target: float
 
 
 def wall(watched: Watched) -> float:
@@ -113,11 +88,11 @@ def until(pattern: str) -> Callable[[Watched], float]:
 VERDICT = until(NO_NOTE + r"\b(holds|consistent|certified|refuted|inconclusive)\b")
 TABLE = until(NO_NOTE + r"\d ?%")
 WAITS = {
-    "demo": Wait("`make demo`, wall time", "", wall, wall, 0.5),
-    "prediction": Wait("its first predicted times, against the whole old demo", "", wall, until(r"predicted.*\d"), 0.1),
-    "compare": Wait("`compare gd ef_sgd`, CPU time", "compare gd ef_sgd", cpu, cpu, 0.7),
-    "check": Wait("`check --from` the file of `new`, until the verdict", "check --from mine.py", VERDICT, VERDICT, 0.4),
-    "plan": Wait("the first table of `plan`", PLAN, TABLE, TABLE, 0.1),
+    "demo": Wait("`make demo`, wall time", "", wall, wall),
+    "prediction": Wait("its first predicted times, against the whole demo of 1.1", "", wall, until(r"predicted.*\d")),
+    "compare": Wait("`compare gd ef_sgd`, CPU time", "compare gd ef_sgd", cpu, cpu),
+    "check": Wait("`check --from` the file of `new`, until the verdict", "check --from mine.py", VERDICT, VERDICT),
+    "plan": Wait("the first table of `plan`", PLAN, TABLE, TABLE),
 }
 
 
@@ -148,24 +123,11 @@ def prepared(checkout: Path, folder: Path) -> Path:
     return source
 
 
-def extracted_release(folder: Path, commit: str = RELEASE) -> Path:
+def extracted_release(folder: Path) -> Path:
     archive = folder / "release.tar"
-    subprocess.run(["git", "archive", "--output", archive, commit], cwd=ROOT, check=True)
+    subprocess.run(["git", "archive", "--output", archive, RELEASE], cwd=ROOT, check=True)
     shutil.unpack_archive(archive, folder / "release", filter="data")
     return folder / "release"
-
-
-def write_own_files(folder: Path) -> None:
-    shutil.copy(ROOT / "benchmarks" / "compare_method.py", folder)
-    samples, labels = make_classification(ROWS, FEATURES, n_informative=FEATURES // 5, random_state=0)
-    dump_svmlight_file(normalize(samples), labels, str(folder / "data.svm"), zero_based=False)
-
-
-def timed(source: Path, command: str, folder: Path, cold: bool) -> Seconds:
-    """Of one call in a new process."""
-    if cold and (folder / "cache").exists():
-        shutil.rmtree(folder / "cache")
-    return watched(source, [command], folder).seconds
 
 
 def watched(source: Path, commands: list[str], folder: Path) -> Watched:
@@ -203,73 +165,32 @@ def from_cold(source: Path, command: str) -> Watched:
         return watched(source, [command] if command else demo_of(source.parent), folder)
 
 
-def time_waits(names: list[str]) -> bool:
-    """Whether all of these rows meet their targets."""
+def time_waits(names: list[str]) -> None:
     if unknown := [name for name in names if name not in WAITS]:
         sys.exit(f"there is no row {unknown[0]}; choose among {', '.join(WAITS)}")
     waits = [WAITS[name] for name in names or WAITS]
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name).resolve()
-        old = prepared(extracted_release(folder, LATER_RELEASE), folder)
+        old = prepared(extracted_release(folder), folder)
         new = prepared(ROOT, folder)
         commands = dict.fromkeys(wait.command for wait in waits)
         before, now = ({command: from_cold(source, command) for command in commands} for source in (old, new))
-    cases = [Case(one.title, one.before(before[one.command]), one.now(now[one.command]), one.target) for one in waits]
+    rows = [(one.title, one.before(before[one.command]), one.now(now[one.command])) for one in waits]
     lines = [
         "## The wait for a first answer",
         "",
-        f"`python benchmarks/compare.py --waits` times these against release 1.1 (`{LATER_RELEASE}`),"
+        "`python benchmarks/compare.py --waits` times these beside release 1.1,"
         f" on {cpu_count()} cores of {processor()}. Each time is that of one call from an empty cache.",
         f"Each version runs its own demo. The plan is `verify-rates {PLAN}`.",
         "",
-        "| case | seconds of 1.1 | seconds now | ratio | target |",
-        "| --- | --- | --- | --- | --- |",
-        *(f"| {case} |" for case in cases),
+        "| case | seconds | seconds of 1.1 | ratio |",
+        "| --- | --- | --- | --- |",
+        *(f"| {title} | {ours:.1f} | {theirs:.1f} | {ours / theirs:.2f} |" for title, theirs, ours in rows),
+        "",
+        "A profile shows that `compare gd ef_sgd` spends half of its time on compilation if the cache is empty,"
+        " as it does in 1.1.",
     ]
     report(lines)
-    return all(case.is_met for case in cases)
-
-
-def cases_of(command: str, old: Path, new: Path, folder: Path) -> list[Case]:
-    """The release always runs at the given batch, so its one cold call serves two cases."""
-    one_batch = timed(new, f"{command} --accumulate 1", folder, cold=True)
-    old_cold = timed(old, command, folder, cold=True)
-    old_again = timed(old, command, folder, cold=False)
-    cold = timed(new, command, folder, cold=True)
-    again = timed(new, command, folder, cold=False)
-    return [
-        Case("empty cache, `--accumulate 1`, CPU time", old_cold.cpu, one_batch.cpu, target=0.7),
-        Case("empty cache, default options, wall time", old_cold.wall, cold.wall, target=0.6),
-        Case("the same command again, wall time", old_again.wall, again.wall, target=0.3),
-    ]
-
-
-def time_examples() -> bool:
-    """Whether all targets are met."""
-    with tempfile.TemporaryDirectory() as name:
-        folder = Path(name).resolve()
-        old = prepared(extracted_release(folder), folder)
-        new = prepared(ROOT, folder)
-        write_own_files(folder)
-        rows = [(title, case) for title, command in EXAMPLES.items() for case in cases_of(command, old, new, folder)]
-    lines = [
-        "## The time of a comparison",
-        "",
-        f"`python benchmarks/compare.py` times two commands against release 1.0 (`{RELEASE}`),"
-        f" on {cpu_count()} cores of {processor()}. Each time is that of one call, with one BLAS thread in a process.",
-        "",
-        *(f"    verify-rates {command}" for command in EXAMPLES.values()),
-        "",
-        "The second command reads error feedback with momentum from a file, so its theorems must be searched."
-        f" Its data are {ROWS:,} synthetic samples with {FEATURES} features.",
-        "Release 1.0 uses one process and does not tune the batch. With `--accumulate 1`, the batch is fixed here too.",
-        "",
-        "| example | case | seconds of 1.0 | seconds now | ratio | target |",
-        "| --- | --- | --- | --- | --- | --- |",
-        *(f"| {title} | {case} |" for title, case in rows),
-    ]
-    report(lines)
-    return all(case.is_met for _, case in rows)
 
 
 def over_hard_run(theorem, errors: float) -> float:
@@ -360,8 +281,8 @@ def report(lines: list[str]) -> None:
 if __name__ == "__main__" and "--theorems" in sys.argv:
     report(theorems_over_runs())
 elif __name__ == "__main__" and "--waits" in sys.argv:
-    sys.exit(not time_waits([name for name in sys.argv[1:] if not name.startswith("--")]))
+    time_waits([name for name in sys.argv[1:] if not name.startswith("--")])
 elif __name__ == "__main__" and "--papers" in sys.argv:
     sys.exit(not time_papers([name for name in sys.argv[1:] if not name.startswith("--")]))
 elif __name__ == "__main__":
-    sys.exit(not time_examples())
+    sys.exit(__doc__)

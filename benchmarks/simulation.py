@@ -63,11 +63,13 @@ not by the size of a number.
 
 **GPU.** No GPU was measured. `python benchmarks/gpu.py` compares CuPy with NumPy if you have one.
 The tests run the same code on `array-api-strict`, with every method, problem family and compressor."""
+BUSY = """The machine was busy with other work. \
+That slows the loop more than the engine, so an idle machine gives smaller ratios.
+"""
 DENSE_TEXT = """## Simulation on dense data
 
 `python benchmarks/simulation.py --docs` wrote this section on the processor {processor}.
-The ratios rise with the machine's load, which is {load:.1f} on {cores} cores in this table.
-Times are microseconds of CPU time for one step of one worker.
+{busy}Times are microseconds of CPU time for one step of one worker.
 The jobs are logistic regressions with 10 workers and batches of 32, on the data set digits and on two random tables.
 `ef_sgd` sends a tenth of the entries, and `local_sgd` averages after 8 steps.
 The contestants take turns, and the best of {repeats} calls counts. The engine uses one thread.
@@ -253,8 +255,8 @@ def dense_rows(problem, steps, repeats):
 def dense_section(given):
     steps = max(H, given.steps // SHORTER)
     rows = [row for shape in DENSE for row in dense_rows(dense_problem(*shape), steps, given.repeats)]
-    machine = {"processor": processor(), "load": os.getloadavg()[0], "cores": os.cpu_count()}
-    return DENSE_TEXT.format(rows="\n".join(rows), repeats=given.repeats, **machine)
+    busy = BUSY if os.getloadavg()[0] > os.cpu_count() else ""
+    return DENSE_TEXT.format(rows="\n".join(rows), repeats=given.repeats, processor=processor(), busy=busy)
 
 
 def binary_section(given):

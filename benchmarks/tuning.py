@@ -41,7 +41,7 @@ Each cell has the latencies 10 ms and 1 s. A dash means that no point of the gri
 
 On the sigmoid loss, one round with just the right step size can end where the gradient is small, as on a plateau.
 A local search misses such isolated points. `compare` warns of a task whose runs end that soon.
-The rule for such brief runs is tuned on `breast_cancer`, so its rows are no held-out test.
+The rows of `breast_cancer` are not held out.
 """
 
 
