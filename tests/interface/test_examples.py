@@ -116,7 +116,7 @@ def test_make_demo_draws_the_figures_of_the_readme_with_its_command():
 
 def test_the_readme_shows_the_first_lines_of_the_answer_in_the_guide():
     """A test of the manual runs the guide's command."""
-    _, *shown, left_out = block("console", README).splitlines()
+    _, *shown, left_out = block("console", README.partition("## A fair comparison")[2]).splitlines()
     answer = block("text", (ROOT / "docs" / "guides" / "compare.md").read_text(encoding="utf-8"))
     assert answer.splitlines()[: len(shown)] == shown and left_out == "..."
 
@@ -134,19 +134,24 @@ def test_the_runs_of_the_demo_lie_under_their_bound(tmp_path):
 def test_the_program_of_the_readme_prints_what_it_shows(tmp_path):
     (tmp_path / "mine.py").write_text(block("python", README))
     program = subprocess.run([sys.executable, "mine.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
-    number = re.compile(r"(?<= )[\d.]+(?= )")
-    printed, shown = program.stdout, block("text", README)
-    assert number.sub("", printed) == number.sub("", shown)
+    assert program.stdout == block("text", README)
+    theorem = (tmp_path / "theorem.tex").read_text().partition(r"\end{theorem}")[0]
+    written, shown = re.findall(r"(.*)\n\\end{align\*}", theorem)[-1], block("math", README).strip()
+    constant = re.compile(r"(?<={)[\d.]+(?= )")
+    assert constant.sub("", written) == constant.sub("", shown)
     # The constants have two digits, and the second follows the solver's path, which differs between processors.
-    expected = pytest.approx([float(digits) for digits in number.findall(shown)], rel=0.1)
-    assert [float(digits) for digits in number.findall(printed)] == expected
-    assert r"\begin{theorem}" in (tmp_path / "theorem.tex").read_text()
+    expected = pytest.approx([float(digits) for digits in constant.findall(shown)], rel=0.1)
+    assert [float(digits) for digits in constant.findall(written)] == expected
 
 
-def test_the_lines_on_pytorch_are_those_that_the_notebook_runs():
-    cells = json.loads((ROOT / "notebooks" / "compare_on_your_model.ipynb").read_text(encoding="utf-8"))["cells"]
-    executed = {line.strip() for cell in cells if cell["cell_type"] == "code" for line in cell["source"]}
-    assert set(block("python", README.partition("PyTorch model")[2]).splitlines()) <= executed
+@pytest.mark.slow
+def test_the_counterexample_of_the_readme_is_printed_as_it_shows():
+    command, _, shown = block("console", README).partition("\n")
+    result = CliRunner().invoke(main, [*shlex.split(command.removeprefix("$ verify-rates")), "--jobs", "1"])
+    kept = (re.escape(" ".join(part.split())) for part in shown.split("..."))
+    assert re.fullmatch(".+".join(kept), " ".join(result.stdout.split())), result.stdout
+    errata = (ROOT / "docs" / "papers.md").read_text(encoding="utf-8").partition("## Published statements")[2]
+    assert f"[`{command.split()[-1]}`]" in errata.partition("\n## ")[0]
 
 
 @pytest.mark.slow

@@ -76,8 +76,7 @@ def try_out(archive: Path, folder: Path) -> None:
     run("python", "-c", f"import verify_rates; assert verify_rates.__version__ == {json.dumps(PROJECT['version'])}")
     if archive.suffix != ".whl":
         return
-    without_torch = [program for program in PROGRAM.findall(README) if "torch" not in program]
-    (folder / "readme.py").write_text("\n".join(without_torch), encoding="utf-8")
+    (folder / "readme.py").write_text("\n".join(PROGRAM.findall(README)), encoding="utf-8")
     run("python", "readme.py")
     (folder / "train.py").write_text(TRAINING_LOOP, encoding="utf-8")
     for command in COMMAND.findall(README + GUIDE):
