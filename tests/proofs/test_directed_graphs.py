@@ -14,11 +14,15 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates._guaranteed.assumptions import class_of
+from verify_rates.problems import get_problem
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._listing.of_rates import rate_lines
 from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
+from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.method import get_method
+from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._lyapunov.rounds import gains
 from verify_rates.theory._lyapunov.rounds.round_question import rate_question
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
@@ -551,3 +555,11 @@ def test_push_pull_has_no_formula():
 def test_tune_does_not_take_its_step_from_this_proof():
     with pytest.raises(vr.Unsupported, match="directed topology"):
         vr.tune("push_pull", mu=0.1, n=4, mixing="directed_ring")
+
+
+def test_compare_does_not_take_its_step_from_this_proof():
+    """It asks ``rate`` about the class of a run, and a run on a directed graph has none."""
+    problem, graph = get_problem("quadratic(n=4, d=3, mu=0.1)"), get_topology("directed_ring", 4)
+    setup = Setup(get_method("push_pull"), {"gamma": 0.01}, problem, None, graph, np.ones(3), {}, frozenset())
+    with pytest.raises(vr.Unsupported, match="directed topology"):
+        class_of(setup)
