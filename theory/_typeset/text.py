@@ -117,6 +117,23 @@ class Display:
 
 
 @dataclass(frozen=True)
+class Justified(Display):
+    """Rows with a reason at the margin, or with an empty one.  TeX sets a reason lower if its row is long."""
+
+    reasons: Sequence[str]
+
+    def _with(self, form: str) -> Display:
+        pairs = zip(self.rows, self.reasons, strict=True)
+        return Display([f"{row} {form.replace('@', reason)}" if reason else row for row, reason in pairs])
+
+    def latex(self) -> str:
+        return self._with(r"\tag*{\small(@)}").latex()
+
+    def markdown(self) -> str:
+        return self._with(r"&& \text{(@)}").markdown()
+
+
+@dataclass(frozen=True)
 class Environment:
     """A theorem, a conjecture or a proof."""
 

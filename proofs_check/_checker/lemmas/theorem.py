@@ -50,6 +50,7 @@ OF_THE_LAST = (
     "slack",
     "measure",
     "start",
+    "floor",
 )
 NO_BOUND = {"factor": "1", "start": {}, "floor": {}}
 LOCAL_STEPS = Parameter("H", 0, Limit("1", is_included=True), [])
@@ -214,6 +215,6 @@ class _Proof:
         start = multiples(1, self.bound["start"], has_start=True) + times(-K, read.first(V + Y))
         yield start, data["start"], "the start"
         limit = multiples(K / rho, data["cost"]) + multiples(K / r, data["second cost"]) + multiples(1, data["slack"])
-        yield multiples(1, self.bound["floor"]) + times(-1, limit), [], "the floor"
+        yield multiples(1, self.bound["floor"]) + times(-1, limit), data["floor"], "the floor"
         yield multiples(1, data["cost"]), [], "a cost that is not negative"
         yield multiples(1, data["second cost"]), [], "a cost that is not negative"

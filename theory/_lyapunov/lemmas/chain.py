@@ -120,6 +120,7 @@ class Chain:
 
     def add(self, name: str, terms: Iterable[tuple[Number, Term]], uses: Sequence[Use] = ()) -> None:
         """One more line."""
+        self.step.work += len(self.line)
         self.line = self._rounded(self._normal(terms))
         self.lines.append(Line(name, list(uses), [(c, term) for term, c in self.line.items()]))
 

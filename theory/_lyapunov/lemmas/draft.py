@@ -32,6 +32,7 @@ from verify_rates.theory._lyapunov.lemmas.scalars import (
 from verify_rates.theory._lyapunov.lemmas.weights import Weighed, Weigher, gap_of, needed_lemmas
 
 MOST_CANDIDATES = 40
+MOST_WORK = 2500  # after which no further one is tried; about three seconds
 BY_DISTANCE = {  # for a measure and a take, whether V begins with |z - x*|^2; in the order in which that is tried
     ("grad_norm", "mean"): (False,),
     ("function_gap", "mean"): (True,),
@@ -51,6 +52,7 @@ class Draft:
     Attributes
     ----------
     decay, rate, times : rho, r and K of a bound on the last state.
+    level, of_level : what the last state settles at, and a line that shortens it.
     start, floor : the multiples of D and of the sources of error in the bound.
     """
 
@@ -132,8 +134,10 @@ class Draft:
             return {name: c / self.progress for name, c in constants_of(self.end).items()}
         sums = [(self.times / self.decay, self.end), (ONE, self.measure.end)]
         sums += [(self.times / self.rate, self.second.end)] if self.second else []
-        floor = collected((factor * c, term) for factor, terms in sums for term, c in terms.items())
-        return {name: up(c) for name, c in constants_of(floor).items()}
+        floor = collected((factor * c, term) for factor, terms in sums for term, c in terms.items() if term.is_constant)
+        self.level = [(up(c), term) for term, c in floor.items()]
+        self.of_level = self._absorbed(collected(self.level))
+        return constants_of(collected(self.of_level[-1].terms if self.of_level else self.level))
 
     @property
     def needed(self) -> list[Term]:
@@ -164,6 +168,8 @@ def drafts(fields: Data) -> Iterator[Draft]:
     queues = queues_of(step)
     reasons, has_found = [], False
     for candidate, by_distance in [(one, way) for one in candidates(step, queues) for way in ways][:MOST_CANDIDATES]:
+        if step.work > MOST_WORK:
+            break
         try:
             draft = Draft(Lemmas(step, candidate, queues, by_distance))
         except NoLemmas as why:

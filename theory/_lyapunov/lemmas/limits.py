@@ -11,13 +11,17 @@ import itertools
 import math
 from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
+from functools import lru_cache
+from operator import ge
 from typing import NamedTuple
 
 from verify_rates.theory._lyapunov.lemmas.lines import Term
-from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas, Product, nice
+from verify_rates.theory._lyapunov.lemmas.scalars import REMEMBERED, NoLemmas, Powers, Product, nice
 
 MIXTURES = [Fraction(k, 12) for k in (6, 4, 8, 3, 9)]  # the weights of geometric means that are tried
 LARGEST_ROOT = 6
+MOST_ORDERS = 8
+LARGEST_DIVISOR = 10**4
 
 Order = tuple[Fraction, ...]  # gamma L is at most the shares to these powers
 Way = dict[int, Fraction]  # by the limits, the power of gamma that each takes
@@ -37,6 +41,7 @@ class Need(NamedTuple):
         return ratio
 
 
+@lru_cache(REMEMBERED)
 def order_of(ratio: Product) -> Order:
     """That with which a product is at most a constant.  It has a positive power of gamma L."""
     return tuple(Fraction(-power, ratio.powers[0]) for power in ratio.powers[2:])
@@ -47,16 +52,22 @@ def power_of(order: Order) -> int:
     return math.lcm(*(exponent.denominator for exponent in order))
 
 
+@lru_cache(REMEMBERED)
+def _mixtures(first: Order, second: Order, needed: Order) -> list[Fraction]:
+    """The weights of the first order with which a geometric mean of the two is as strict as needed."""
+    rows = list(zip(first, second, needed, strict=True))
+    if any(max(a, b) < own for a, b, own in rows):
+        return []
+    return [w for w in MIXTURES if all(b + w * (a - b) >= own for a, b, own in rows if min(a, b) < own)]
+
+
 def _ways(orders: Sequence[Order], ratio: Product) -> Iterator[Way]:
-    """The ways in which limits of these orders bound a product."""
-    power, needed = ratio.powers[0], order_of(ratio)
-    singles = ({k: Fraction(1)} for k in range(len(orders)))
-    pairs = ({j: w, k: 1 - w} for j, k in itertools.combinations(range(len(orders)), 2) for w in MIXTURES)
-    for mixture in itertools.chain(singles, pairs):
-        means = (sum(w * orders[k][share] for k, w in mixture.items()) for share in range(len(needed)))
-        way = {k: w * power for k, w in mixture.items()}
-        if all(mean >= own for mean, own in zip(means, needed, strict=True)) and _root(orders, way) <= LARGEST_ROOT:
-            yield way
+    """The ways in which limits of these orders bound a product: by one of them if possible, and else by two."""
+    power, needed = Fraction(ratio.powers[0]), order_of(ratio)
+    ways = [{k: power} for k, order in enumerate(orders) if all(map(ge, order, needed))]
+    for j, k in () if ways else itertools.combinations(range(len(orders)), 2):
+        ways += [{j: w * power, k: (1 - w) * power} for w in _mixtures(orders[j], orders[k], needed)]
+    return (way for way in ways if _root(orders, way) <= LARGEST_ROOT)
 
 
 def _root(orders: Sequence[Order], way: Way) -> int:
@@ -67,20 +78,32 @@ class Limits:
     """gamma L is at most the shares to the powers of each order, over its divisor."""
 
     def __init__(self, needs: Iterable[Need]) -> None:
-        ratios = [need.ratio for need in needs if need.ratio.powers[0]]
+        largest: dict[Powers, Fraction] = {}
+        for size, powers, _ in (need.ratio for need in needs):
+            largest[powers] = max(size, largest.get(powers, size))
+        ratios = [Product(size, powers) for powers, size in largest.items() if powers[0]]
         if not ratios:
             raise NoLemmas("nothing limits the step size")
-        self.orders = sorted({order_of(ratio) for ratio in ratios}, key=lambda order: (sum(order), order))
+        orders = sorted({order_of(ratio) for ratio in ratios}, key=lambda order: (sum(order), order))
+        self.orders = [one for one in orders if not any(other != one and all(map(ge, other, one)) for other in orders)]
+        if len(self.orders) > MOST_ORDERS or not all(next(_ways(self.orders, ratio), None) for ratio in ratios):
+            raise NoLemmas("the step size would need too many limits")
         for order in list(self.orders):
             others = [other for other in self.orders if other != order]
             if all(next(_ways(others, ratio), None) for ratio in ratios):
                 self.orders = others
         self.divisors = [Fraction(1)] * len(self.orders)
-        for ratio in sorted(ratios, key=lambda ratio: len(list(_ways(self.orders, ratio)))):
+        for ratio in sorted(ratios, key=self._freedom):
             way = self.way(ratio) or {}
             while not self._is_small(ratio.size, way):
+                if max(self.divisors) > LARGEST_DIVISOR:
+                    raise NoLemmas("the limit on the step size would have a useless constant")
                 least = min(way, key=self.divisors.__getitem__)
                 self.divisors[least] = Fraction(math.ceil(nice(self.divisors[least] + 1)))
+
+    def _freedom(self, ratio: Product) -> int:
+        """The number of limits that might take this product, with repetitions."""
+        return sum(map(len, _ways(self.orders, ratio)))
 
     def _is_small(self, size: Fraction, way: Way) -> bool:
         root = math.lcm(*(exponent.denominator for exponent in way.values()))

@@ -104,6 +104,7 @@ class Round:
         self.items: dict[str, Vec] = {}  # what each call of delay sends
         self.local_point: Vec | None = None
         self._gradients: dict[Vec, int] = {}
+        self.work = 0  # lines and weights that the search has tried
         self._clock = 0
         self._sample = Unknown(Kind.SAMPLE)
 

@@ -10,6 +10,7 @@ The negative terms of the first lemma pay for the flows into the gradient and in
 from __future__ import annotations
 
 import itertools
+import math
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -34,7 +35,8 @@ from verify_rates.theory._lyapunov.lemmas.scalars import (
 )
 
 MOST_TERMS = 7  # of a Lyapunov function, beside the first
-MOST_ORDERS = 12  # that are compared
+MOST_ORDERS = 8  # that are compared
+MOST_WEIGHTS = 120  # that are tried for one sum
 NOT_SMALL = "a short step does not make the terms of the lemmas small enough"
 
 
@@ -109,6 +111,8 @@ class Weigher:
         allowed: Sum | None = None,
     ) -> None:
         self.owner = lemmas.owner
+        self.step = lemmas.step
+        self._tried = 0
         self.source, self.decay, self.keeps = source, decay, keeps
         self.least, self.allowed = least or {}, allowed or {}
         self.lemmas = needed_lemmas(lemmas, [*source, *self.least])
@@ -117,6 +121,7 @@ class Weigher:
     def best(self, other_needs: Sequence[Need] = ()) -> Weighed:
         """That with the longest step.  Weights keep factors such as 1 - delta where they can."""
         for keeps_vanishing in (True, False):
+            self._tried = 0
             if found := list(itertools.islice(self._ways({}, keeps_vanishing), MOST_ORDERS)):
                 return found[0] if len(found) == 1 else min(found, key=lambda one: _cost(one, other_needs))
         raise NoLemmas(NOT_SMALL)
@@ -143,7 +148,9 @@ class Weigher:
         if not left:
             with suppress(NoLemmas):
                 yield self._closed(weights)
-        for own in left:
+        for own in left if self._tried < MOST_WEIGHTS else ():
+            self._tried += 1
+            self.step.work += len(weights)
             with suppress(NoLemmas):
                 if weight := self._weight(weights, own, keeps_vanishing):
                     more = weights | {own: weight}
@@ -208,5 +215,8 @@ def _products(c: Scalar) -> tuple[Product, ...]:
 
 
 def _cost(one: Weighed, other_needs: Sequence[Need]) -> tuple[object, ...]:
-    orders, all_orders, divisor = Limits([*one.needs, *other_needs]).strictness
+    try:
+        orders, all_orders, divisor = Limits([*one.needs, *other_needs]).strictness
+    except NoLemmas:
+        return (math.inf,)
     return orders, all_orders, sum(len(above(weight)) for weight in one.weights.values()), divisor

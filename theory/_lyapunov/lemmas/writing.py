@@ -206,6 +206,7 @@ class _Writer:
             data["cost"], data["slack"] = self._multiples(draft.end), self._multiples(draft.measure.end)
             data["second cost"] = self._multiples(draft.second.end if draft.second else {})
             data["rate"], data["times"] = self.formula(draft.rate), self.formula(draft.times)
+            data["floor"] = self.lemma(self.sum(draft.level), draft.of_level)
             data["slower"] = draft.limits.written(draft.slower.ratio)
         first = [["1", ["first", ["function", k]]] for k, function in enumerate(draft.functions) if function]
         is_evident = len(draft.at_start) == 1 and draft.at_start[0].terms == [(ONE, draft.at_start[0].terms[0][1])]

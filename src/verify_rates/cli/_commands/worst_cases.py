@@ -255,7 +255,7 @@ def check_certificate(file, files, as_json):
     else:
         click.echo(answer_first(f"{'accepted' if accepted else 'refused'}: {sentence}."))
         if theorem:
-            click.echo(f"\nThe same theorem as rate --formula and its LaTeX page state it:\n{theorem}")
+            click.echo(f"\nThe same theorem as rate --formula states it:\n{theorem}")
     return 0 if accepted else 1
 
 

@@ -28,10 +28,19 @@ from verify_rates.theory._lyapunov.state_theorem.page import theorem_of_page
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._typeset.sums import broken, equation, printed_width, times, total
-from verify_rates.theory._typeset.text import Block, Display, Environment, Heading, Items, NewParagraph, Paragraph
+from verify_rates.theory._typeset.text import (
+    Block,
+    Display,
+    Environment,
+    Heading,
+    Items,
+    Justified,
+    NewParagraph,
+    Paragraph,
+)
 
-LINE_WIDTH = 62  # signs in a row, beside the name of its move
-DISPLAY_WIDTH = 84
+LINE_WIDTH = 64  # signs in a row, beside the name of its move
+DISPLAY_WIDTH = 80
 SHORT_LEFT_SIDE = 8  # a longer one has a row of its own
 FIRST_OFFSET = r"x^0 - x^\star"
 ORDINALS = ("first", "second", "third", "fourth", "fifth", "sixth")
@@ -215,8 +224,8 @@ class _Proof:
         weights = {use[2][2].removeprefix("1 + ") for use in uses if use[1] == "young" and use[2][2].startswith("1 + ")}
         weights |= {use[4] for use in uses if use[1] == "young_product"}
         if move == "Young" and len(weights) == 1:
-            return rf"\text{{(Young, }} \vartheta = {self.latex(*weights)}\text{{)}}"
-        return rf"\text{{({name})}}"
+            return rf"Young, $\vartheta = {self.latex(*weights)}$"
+        return name
 
     def _title(self, left: Written, lines: Written) -> str:
         if lines[0][0] == "lemmas":
@@ -235,6 +244,8 @@ class _Proof:
                 return "The drift of the local steps."
             case ["first", _]:
                 return "The start."
+            case ["constant", _]:
+                return "The floor, as the conclusion will need it."
         return "The quantity of the theorem."
 
     def _lemma(self, number: int, left: Written, lines: Written) -> Iterator[Block]:
@@ -243,12 +254,14 @@ class _Proof:
         front = notation.sum(left)
         rows = []
         if printed_width(front) > SHORT_LEFT_SIDE:
-            rows, front = [f"&{front}"], ""
+            rows, front = [f"&{row}" for row in broken(list(notation.terms(left)), LINE_WIDTH)], ""
+        reasons = [""] * len(rows)
         for move, uses, terms in lines:
             first, *others = broken(list(notation.terms(terms)), LINE_WIDTH)
-            rows += [rf"{front} &\le {first} && {self._name(move, uses)}", *(rf"&\qquad {row}" for row in others)]
+            rows += [rf"{front} &\le {first}", *(rf"&\qquad {row}" for row in others)]
+            reasons += [self._name(move, uses), *[""] * len(others)]
             front = ""
-        yield Display(rows)
+        yield Justified(rows, reasons)
         needs = (use for move, uses, _ in lines if move == "step size" for use in uses)
         if small := list(dict.fromkeys(rf"${self.latex(use[3])} \le {self.latex(use[4])}$" for use in needs)):
             yield Paragraph(f"Here the limit on $\\gamma$ gives {listed(small)}.")
@@ -301,5 +314,8 @@ class _Proof:
         above = [times(self.latex(data["times"]), function), *[self._multiples(data["slack"])] * bool(data["slack"])]
         source = f"By {self._cited('measure')}, the" if data["measure"] else "The"
         sentences.append(f"{source} left side of the theorem is at most ${total(above)}$.")
-        sentences.append(f"Lastly, {self._of_start(at_start)}. With simpler coefficients, that is the theorem.")
+        of_floor = f", and {self._cited('floor')} shortens the other terms" * bool(data["floor"])
+        sentences.append(
+            f"Lastly, {self._of_start(at_start)}{of_floor}. With simpler coefficients, that is the theorem."
+        )
         return Heading("Conclusion.", " ".join(sentences))

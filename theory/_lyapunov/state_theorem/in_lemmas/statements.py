@@ -23,7 +23,7 @@ from verify_rates.theory._lyapunov.state_theorem.accepted import WIDER, Data, Re
 from verify_rates.theory._lyapunov.state_theorem.region import Region
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 
-MOST_STATEMENTS = 10  # with more letters
+MOST_STATEMENTS = 6  # with more letters
 OF_COMPRESSORS = {"delta": Range.SHARE, "omega": Range.ODDS}
 
 

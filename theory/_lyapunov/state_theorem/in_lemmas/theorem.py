@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import math
 from collections.abc import Mapping, Sequence
@@ -24,7 +25,8 @@ from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, Monomial,
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 
 LINES_FOR_HALF = 2  # that a proof may be longer, if it halves the largest constant
-MOST_LINES = 70  # of a proof; more would fill over three pages
+MOST_LINES = 70  # of a proof; a longer one is hardly read
+MOST_DRAFTS = 10  # that are compared
 
 
 def _root(power: int, limit: Monomial) -> Monomial:
@@ -130,7 +132,7 @@ def _ranked(first: Wording, subject: Subject) -> list[Draft]:
         cost = draft.length + LINES_FOR_HALF * math.log2(max(constants))
         return len(shortfall.limits), strictness, shortfall.count, shortfall.lacking, cost
 
-    short = [draft for draft in drafts(subject.fields) if draft.length <= MOST_LINES]
+    short = [draft for draft in itertools.islice(drafts(subject.fields), MOST_DRAFTS) if draft.length <= MOST_LINES]
     if not short:
         raise NoLemmas(f"the lemmas need more than {MOST_LINES} lines")
     return sorted(short, key=rank)

@@ -1,0 +1,101 @@
+"""Methods for the tests of proofs in lines, and their statements without a search for a theorem."""
+
+import json
+from functools import cache
+from typing import NamedTuple
+
+import sympy as sp
+
+import verify_rates as vr
+from verify_rates.proofs_check._checker.check import unproved
+from verify_rates.proofs_check._checker.formats import FORMAT
+from verify_rates.proofs_check._writers.stating import stated, statement_of
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.prove_theorem.statement import Parameter, Range, RateStatement, symbol
+from verify_rates.theory._lyapunov.rounds.round_question import rate_question
+from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import by_lemmas
+from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
+from verify_rates.theory._lyapunov.stored import FOLDER
+from verify_rates.theory._symbolic.scripts.random_round import Letter
+
+NONCONVEX = {"functions": "smooth", "sigma2": 1, "zeta2_sup": 1, "n": 4}
+TARGETS = ["ef_sgd", "ef21", "diana", "gossip_sgd", "gradient_tracking", "local_sgd", "scaffold", "dd_ef_sgd"]
+
+
+class StepSize(NamedTuple):
+    gamma: float
+
+
+class WithShare(NamedTuple):
+    gamma: float
+    alpha: float = 0.5
+
+
+class WithMemory(NamedTuple):
+    x: vr.Shared
+    e: vr.PerWorker
+
+
+class WithMomentum(NamedTuple):
+    x: vr.Shared
+    m: vr.PerWorker
+    e: vr.PerWorker
+
+
+class OwnModels(NamedTuple):
+    x: vr.PerWorker
+
+
+@vr.method(state=WithMomentum, hyper=StepSize)
+def feedback_with_momentum(s, w, h, t):
+    """The method of the README."""
+    m = 0.5 * s.m + vr.grad(w, s.x)
+    p = s.e + h.gamma * m
+    sent = vr.compress(w, p)
+    return WithMomentum(x=s.x - vr.mean(w, sent), m=m, e=p - sent)
+
+
+@vr.method(state=WithMemory, hyper=WithShare)
+def gentle_feedback(s, w, h, t):
+    """Error feedback that releases a share alpha of its memory."""
+    step = h.gamma * vr.grad(w, s.x)
+    sent = vr.compress(w, step + h.alpha * s.e)
+    return WithMemory(x=s.x - vr.mean(w, sent), e=s.e + step - sent)
+
+
+@vr.method(state=OwnModels, hyper=WithShare)
+def averages_by_a_coin(s, w, h, t):
+    """Local SGD that averages with the probability alpha."""
+    y = s.x - h.gamma * vr.grad(w, s.x)
+    return OwnModels(x=vr.spread(w, vr.mean(w, y)) if vr.chance(w, h.alpha) else y)
+
+
+def unchecked(certificate, method=None):
+    """A first theorem, whose own proof is not read."""
+    return Theorem(unproved(certificate), statement_of(certificate, method, None).question, certificate)
+
+
+def stated_for(method, hyper=None, **assumed):
+    """A first theorem in delta and n that keeps all other numbers.  Its bound is that of SGD, and is not proved."""
+    compressor = {name: assumed[name] for name in ("delta", "omega") if name in assumed}
+    problem = {name: value for name, value in (NONCONVEX | assumed).items() if name not in compressor}
+    problem |= {"compressor": compressor or None, "measure": "grad_norm", "zeta2_star": None}
+    question = rate_question(method, {"gamma": 0.01, **(hyper or {})}, problem)
+    parameters = (*[Parameter("delta")] * ("delta" in assumed), Parameter("n", Range.RECIPROCAL))
+    gamma, values = symbol("gamma"), {one.name: one.symbol for one in parameters}
+    bound = {Letter.D: 1 / gamma}, {Letter.SIGMA2: gamma / symbol("n")}
+    statement = RateStatement(question, Take.MEAN, parameters, values, (sp.S.One,), sp.S.One, *bound)
+    return unchecked({"format": FORMAT, **stated(statement)}, method)
+
+
+def stored(name):
+    return json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
+
+
+@cache
+def proved(name):
+    """The theorem of the lemmas, for a stored theorem or for a method of this file."""
+    if name in globals():
+        compressor = {} if name == "averages_by_a_coin" else {"delta": 0.5}
+        return by_lemmas(stated_for(globals()[name], **compressor))
+    return by_lemmas(unchecked(stored(name)))
