@@ -156,7 +156,7 @@ def test_too_strong_a_theorem_on_changing_graphs_is_refused(old, new, reason):
     ("formula", "letter"), [(at_the_server, r"(1 - \delta_{\mathrm{down}})"), (changing_graphs, "(1 - P)")]
 )
 def test_the_page_assumes_the_letter(formula, letter, tmp_path):
-    formula().latex().save(tmp_path / "page.tex")
+    formula()._with_multipliers().save(tmp_path / "page.tex")
     page = (tmp_path / "page.tex").read_text()
     assert letter in page
     assert "(1 page" in compiled(page, tmp_path)

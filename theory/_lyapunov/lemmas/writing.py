@@ -17,7 +17,7 @@ from verify_rates.theory._lyapunov.lemmas.limits import Need
 from verify_rates.theory._lyapunov.lemmas.lines import PRODUCT, VALUE, Line, Term, Use
 from verify_rates.theory._lyapunov.lemmas.pieces import common_factor, drift_of
 from verify_rates.theory._lyapunov.lemmas.round import AVERAGE, Kind, Round
-from verify_rates.theory._lyapunov.lemmas.scalars import ONE, NoLemmas, Scalar, above, summands
+from verify_rates.theory._lyapunov.lemmas.scalars import ONE, NoLemmas, Scalar, above, is_at_least_zero, summands
 from verify_rates.theory._lyapunov.lemmas.vectors import Key, Vec, vector_sum
 from verify_rates.theory._lyapunov.lemmas.weights import Weighed
 
@@ -26,6 +26,13 @@ Written = list[list[object]]  # coefficients with their items or terms
 
 def _alone(*item: object) -> Written:
     return [["1", list(item)]]
+
+
+def _factor_in_front(coefficients: Sequence[Scalar]) -> Scalar:
+    """Their common factor.  It is negative only if they all are."""
+    c = common_factor(coefficients)
+    are_negative = [is_at_least_zero(-one) for one in coefficients]
+    return -c if is_at_least_zero(-c) and not all(are_negative) else c
 
 
 def bound_of(draft: Draft) -> Data:
@@ -93,7 +100,7 @@ class _Vectors:
         items = []
         for (name, number), own in groups.items():
             if name:
-                c = common_factor(list(own.entries.values()))
+                c = _factor_in_front(list(own.entries.values()))
                 items.append((c, ["map", name, self.plain(own.inside(name).over(c))]))
             else:
                 items += self._of_unknown(number, own)
@@ -109,13 +116,17 @@ class _Vectors:
         """Unknown by unknown."""
         return self._sum(self._items(v))
 
+    def of_square(self, v: Vec) -> Written:
+        """The same, or its negative if that has no sign in front."""
+        return self.plain(-v if all(is_at_least_zero(-c) for c, _ in self._items(v)) else v)
+
     def in_parts(self, v: Vec) -> Written:
         """As Young's inequality is about to part it, if the parts share an unknown."""
         if v in self.special:
             return self.special[v]
         parts = [(c, self._items(u), u) for c, u in self.parted.get(v, ())]
         if sum(len(items) for _, items, _ in parts) <= len(self._items(v)):
-            return self.plain(v)
+            return self.of_square(v)
         return self._sum(
             (c * items[0][0], items[0][1]) if len(items) == 1 else (c, ["group", self.special.get(u) or self.plain(u)])
             for c, items, u in parts
@@ -168,7 +179,7 @@ class _Writer:
     def _line(self, line: Line) -> list[object]:
         terms = self.sum(line.terms)
         if line.is_spelled_out:
-            terms = [[self.formula(c), [term.kind, self.vectors.plain(term.v)]] for c, term in line.terms]
+            terms = [[self.formula(c), [term.kind, self.vectors.of_square(term.v)]] for c, term in line.terms]
         return [str(line.move), [self._use(use) for use in line.uses if use.weight], terms]
 
     def lemma(self, left: Written, lines: Sequence[Line]) -> list[int]:
@@ -180,7 +191,7 @@ class _Writer:
         return [len(self.lines) - 1]
 
     def _of_sum(self, function: int, decay: Scalar, weighed: Weighed, first: list[Use]) -> list[int]:
-        left = [*_alone("next", ["function", function]), [self.formula(decay - 1), ["function", function]]]
+        left = [*_alone("next", ["function", function]), [f"-({self.formula(1 - decay)})", ["function", function]]]
         uses = [Use("lemma", (1 + self.named.index(term),), weight) for term, weight in weighed.weights.items()]
         needs = [Use("short_step", (need,)) for need in weighed.needs]
         more = self.draft.absorbed if weighed is self.draft.first else []

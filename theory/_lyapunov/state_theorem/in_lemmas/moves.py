@@ -19,6 +19,7 @@ V, U, MEAN, DEVIATION = "v", "u", r"\bar v", r"\hat v"
 COMBINATION, JOINED, IN_FLIGHT = r"\sum_h a_h v_h", r"u + \mathbf 1_i v", r"\sum_{h=1}^\tau v^{[h]}"
 BEFORE = "given all that is computed before it is drawn, so its product with any such vector has the expectation $0$"
 FIXED = {
+    "definition": "the equations above are put in.",
     "expansion": f"${norm('u + v')} = {norm(U)} + 2 {product(U, V)} + {norm(V)}$.",
     "convexity": rf"${norm(COMBINATION)} \le \sum_h c_h {norm('v_h')}$ if $\sum_h a_h^2/c_h \le 1$.",
     "Jensen": f"${norm(MEAN)}$ and ${norm(DEVIATION)}$ are at most ${norm(V)}$.",
@@ -66,7 +67,7 @@ class Legend:
     def _heterogeneity(self) -> str:
         names = {use[3] for use in self.uses["heterogeneity"]}
         text = r"the assumption on the deviations $\widehat{\nabla f_i}(y) = \nabla f_i(y) - \nabla f(y)$."
-        return r"the assumption on $\nabla f_i(x^\star)$." if names == {"zeta2_star"} else text
+        return r"the assumption on the $\nabla f_i(x^\star)$, whose mean is $0$." if names == {"zeta2_star"} else text
 
     def _noise(self) -> str:
         xi = self.notation.of_kinds[NOISE]
@@ -75,6 +76,8 @@ class Legend:
             rf"${xi}{local}$ has the expectation $0$ {BEFORE}. Its square is at most $\sigma^2$, and that of its mean"
         )
         text += r" at most $\sigma^2/n$, as the workers draw independently."
+        if "gossip" in self.uses:
+            text += " The matrix depends on no draw, so mixed noise has the expectation $0$ too."
         if self.notation.is_summed:
             text += (
                 r" Noises of different local steps are orthogonal. So $\tfrac1H \sum_j$ gives a further factor $1/H$, "

@@ -229,17 +229,16 @@ class _Proof:
 
     def _title(self, left: Written, lines: Written) -> str:
         if lines[0][0] == "lemmas":
-            weighted = (
-                f"Lemma {use[2] + 1}" + f" times ${self.latex(use[0])}$" * (use[0] != "1") for use in lines[0][1]
-            )
-            has_bounds = any(self.lemmas["lines"][use[2]][0][0][1][0] == "named" for use in lines[0][1])
-            of_bounds = " A lemma without $+$ on its left is added as its right side less its left one." * has_bounds
-            return f"The sum of {listed(list(weighted))}.{of_bounds}"
+            weights = [(use[2] + 1, self.latex(use[0])) for use in lines[0][1]]
+            weighted = [f"Lemma {number}" + f" times ${weight}$" * (weight != "1") for number, weight in weights]
+            has_bounds = any(self.lemmas["lines"][number - 1][0][0][1][0] == "named" for number, _ in weights)
+            of_bounds = " That on the drift is added as its right side less its left one." * has_bounds
+            return f"The descent of ${self.notation.term(left[1][1])}$, from {' plus '.join(weighted)}.{of_bounds}"
         match left[0][1]:
             case ["next", ["named", _] as term]:
                 return f"The recursion of ${self.notation.term(term)}$."
             case ["next", _]:
-                return "The descent."
+                return "The descent of the first term of $V$."
             case ["named", _]:
                 return "The drift of the local steps."
             case ["first", _]:
@@ -306,10 +305,10 @@ class _Proof:
             function, at_start = "(V + Y)", "V^0 + Y^0"
             rate, second_cost = self.latex(data["rate"]), self._multiples(data["second cost"])
             sentences += [
-                rf"Let $r = {rate}$, so that $\rho \le r \le 1$, and $B' = {second_cost}$.",
+                rf"Let $\rho' = {rate}$, so that $\rho \le \rho' \le 1$, and $B' = {second_cost}$.",
                 f"The sum of {descent} and {self._cited('second descent')} is",
-                r"$V^+ + Y^+ \le (1 - r)(V + Y) + (r - \rho) V + B + B'$.",
-                r"By induction again, $V + Y \le (1 - \rho)^k (V^0 + Y^0) + B/\rho + B'/r$.",
+                r"$V^+ + Y^+ \le (1 - \rho')(V + Y) + (\rho' - \rho) V + B + B'$.",
+                r"By induction again, $V + Y \le (1 - \rho)^k (V^0 + Y^0) + B/\rho + B'/\rho'$.",
             ]
         above = [times(self.latex(data["times"]), function), *[self._multiples(data["slack"])] * bool(data["slack"])]
         source = f"By {self._cited('measure')}, the" if data["measure"] else "The"
