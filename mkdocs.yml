@@ -52,8 +52,8 @@ not_in_nav: |
   papers/
 
 nav:
-  - Home: README.md
-  - A first look: start.md
+  - Home: index.md
+  - Contents: contents.md
   - Guides:
       - guides/compare.md
       - guides/models.md

@@ -19,7 +19,7 @@ from mkdocs.structure.files import File, Files, InclusionLevel
 from mkdocs.structure.pages import Page
 
 ROOT = Path(__file__).resolve().parents[1]
-START = "start.md"  # the README of the repository
+MOVED = {"README.md": "index.md", "docs/README.md": "contents.md"}  # the README is the front page
 LANGUAGES = {".py": "python", ".lean": "lean4", ".json": "json", ".toml": "toml", ".cff": "yaml"}
 CODE = re.compile(r"(^```.*?^```$|`[^`\n]+`)", re.MULTILINE | re.DOTALL)
 LOCAL_LINK = re.compile(r'(?<=\]\()(?![a-z]+:|#)[^)#\s]+(?=(?:#[^)\s]*)?\))|(?<=<img src=")(?![a-z]+:)[^"]+')
@@ -34,7 +34,9 @@ def on_files(files: Files, config: MkDocsConfig) -> Files:
 
     texts = {f"docs/{file.src_uri}": file.content_string for file in files.documentation_pages()}
     texts["README.md"] = (ROOT / "README.md").read_text(encoding="utf-8")
-    add(START, texts["README.md"])
+    files.remove(files.src_uris["README.md"])
+    for path, uri in MOVED.items():
+        add(uri, texts[path])
     for notebook in sorted((ROOT / "notebooks").glob("*.ipynb")):
         tutorial = tutorials.read(notebook)
         texts[f"notebooks/{notebook.name}"] = tutorial.text
@@ -97,8 +99,8 @@ def _path(target: str, origin: str) -> str:
 
 def _uri(path: str) -> str:
     """Where a path of the repository lies among the pages."""
-    if path == "README.md":
-        return START
+    if path in MOVED:
+        return MOVED[path]
     if path.startswith("docs/"):
         return path.removeprefix("docs/")
     if path.startswith("notebooks/") and path.endswith((".ipynb", ".png")):
@@ -108,8 +110,9 @@ def _uri(path: str) -> str:
 
 def _origin(uri: str) -> str:
     """The file of the repository that a page comes from."""
-    if uri == START:
-        return "README.md"
+    for path, moved in MOVED.items():
+        if uri == moved:
+            return path
     if uri.startswith("tutorials/"):
         return f"notebooks/{Path(uri).stem}.ipynb"
     if uri.startswith("source/"):

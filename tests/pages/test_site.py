@@ -118,6 +118,14 @@ def test_every_formula_is_typeset(site, name):
     assert page(site / f"{name}.html").formulas == len(formulas) > 0
 
 
+def test_the_front_page_is_the_readme_with_its_theorem_typeset(site):
+    readme = (ROOT / "README.md").read_text(encoding="utf-8")
+    front = page(site / "index.html")
+    assert all(heading in front.prose for heading in re.findall(r"^## (.*)", readme, re.MULTILINE))
+    assert front.formulas == len(re.findall(r"```math|\$[^$\n]+\$", readme)) > 0
+    assert "installation" in page(site / "contents.html").anchors
+
+
 def test_the_reference_has_every_name(site):
     assert {name.lower() for name in vr.__all__} <= page(site / "reference" / "api.html").anchors
 
