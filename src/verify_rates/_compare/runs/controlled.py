@@ -271,8 +271,8 @@ class InHindsight(Subject):
     def _finer(self, setting: Setting) -> Setting:
         assert self.messages is not None
         if setting.name == DELAY:
-            between = [int(BETWEEN * tau) for tau in setting.values[:-1]]
-            return setting._replace(values=tuple(sorted({*setting.values, *between})))
+            delays = [int(BETWEEN * tau) for tau in setting.values[:-1]]
+            return setting._replace(values=tuple(sorted({*setting.values, *delays})))
         if setting.name == SHARE:
             between = self.messages.shares(self.task.problem.d, [BETWEEN * one for one in setting.values[1:]])
             return setting._replace(values=tuple(sorted({*setting.values, *between}, reverse=True)))
