@@ -9,6 +9,7 @@ from collections.abc import Iterable, Sequence
 ROW_WIDTH = 72  # signs that a row of a display holds
 NORM = "|||"  # of a mean square
 SMALL = 0.75  # the width of a sign in a small fraction, or in an index
+CAPITAL = 0.5  # by which a capital letter is wider
 _UNSEEN = re.compile(r"\\(?:t?frac|bar|hat|left|right|big[lr]|mathrm|mathbb|mathcal|text|,)|[{}_^ ]")
 _COMMAND = re.compile(r"\\[A-Za-z]+|\\.")
 
@@ -68,7 +69,8 @@ def printed_width(formula: str) -> float:
     text = re.sub(r"\\(?:bar|hat|tilde|overline|widehat)", "", text)
     fraction = r"\\t?frac\{([^{}]*)\}\{([^{}]*)\}"
     text = re.sub(fraction, lambda sides: "x" * math.ceil(SMALL * max(map(width, sides.groups()))), text)
-    return width(text) + text.count(" + ") + text.count(" - ")
+    capitals = sum(map(str.isupper, formula))
+    return width(text) + text.count(" + ") + text.count(" - ") + CAPITAL * capitals
 
 
 def broken(terms: Sequence[str], most: float) -> list[str]:

@@ -28,7 +28,7 @@ MAX_LIMITS = 12
 
 def power(value: Scalar, exponent: int) -> Scalar:
     """A whole power."""
-    return math.prod([value] * exponent, start=Fraction(1))  # type: ignore[type-var,return-value]
+    return math.prod([value] * exponent, start=Fraction(1))
 
 
 def _ends(parameter: Parameter) -> Ends:

@@ -56,7 +56,8 @@ def _memories(step: Round) -> dict[int, Vec]:
     """By their fields.  What a relation gives is left out."""
     memories = {}
     for k, starts in enumerate(step.fields["start"]):
-        own = (step.state[k] - step.model.times(starts)).where(lambda key, k=k: (k, key.side) not in step.relations)
+        whole = step.state[k] - step.model.times(starts)
+        own = vector_sum(whole.on(side) for side in SIDES if (k, side) not in step.relations)
         if own:
             memories[k] = own
     return memories

@@ -94,7 +94,7 @@ class Chain:
         return self.pieces.unit(v)
 
     def _normal(self, terms: Iterable[tuple[Number, Term]]) -> Sum:
-        normal = []
+        normal: list[tuple[Number, Term]] = []
         for c, term in terms:
             if term.kind == SQUARE and term.v and c:
                 factor, v = self.unit(term.v)

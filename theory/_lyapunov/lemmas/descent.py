@@ -83,7 +83,7 @@ class Lemmas:
         step, move = self.step, self.move
         while draws := [key for key in move.keys if step.is_centred(key)]:
             kind = step.kind(max(draws, key=lambda key: step.time([key])))
-            drawn = move.where(lambda key, kind=kind: key in draws and step.kind(key) is kind)
+            drawn = Vec((key, move[key]) for key in draws if step.kind(key) is kind)
             use = Use("centred_product", (known, drawn), -ONE)
             moves = {Term(PRODUCT, known, move): Move(kind, [(ONE, Term(PRODUCT, known, move - drawn))], [use])}
             squares = (term for term in chain.line if term.kind == SQUARE and term not in chain.exact)

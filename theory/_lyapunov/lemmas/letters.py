@@ -112,9 +112,9 @@ class Letters:
         return " + ".join(map(self._product, products)).replace("+ -", "- ") or "0"
 
     def formula(self, c: Scalar) -> str:
-        """The formula of a coefficient.  Vanishing factors of all its terms stand in front of a bracket."""
+        """The formula of a coefficient.  In a pure number, common vanishing factors stand in front."""
         rest, vanishing = without_vanishing(c)
-        if len(summands(c)) > 1 and any(vanishing):
+        if len(summands(c)) > 1 and any(vanishing) and c == c.for_short_steps:
             return self._product(Product(Fraction(1), (0,) * COUNT, vanishing), [f"({self.sum(summands(rest))})"])
         return self.sum(summands(c))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from verify_rates.theory._lyapunov.lemmas.scalars import ONE, Number, Scalar, scalar
@@ -38,7 +38,7 @@ class Move(NamedTuple):
     """What takes the place of a term with the coefficient 1."""
 
     name: str
-    result: list[tuple[Number, Term]]
+    result: Sequence[tuple[Number, Term]]
     uses: list[Use]
 
 

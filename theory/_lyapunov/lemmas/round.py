@@ -73,7 +73,7 @@ class Problem:
         self._read = letters.read
         self.is_convex = data["functions"] != "smooth"
         self.n = letters.read(data["n"])
-        self.mu = letters.read(self.data.get("pl", data["mu"]))
+        self.mu = letters.read(data.get("pl") or data["mu"])
 
     def constant(self, name: str) -> Scalar:
         return self._read(self.data[name])

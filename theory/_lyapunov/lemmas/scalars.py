@@ -304,8 +304,9 @@ def above(c: Scalar, keeps_vanishing: bool = True) -> tuple[Product, ...]:
     for part in _by_scale(c):
         rest, vanishing = without_vanishing(part)
         plain = _monomials_above(rest)
-        if keeps_vanishing and len(plain) > 1 and all(one.size > 0 for one in summands(rest)):
-            plain = min(_merged(summands(rest)), plain, key=len)
+        if keeps_vanishing and min(rest.terms.values()) < 0 and all(one.size > 0 for one in summands(rest)):
+            merged = _merged(summands(rest))  # one more product is worth a factor such as 1 - delta
+            plain = merged if len(merged) <= len(plain) + 1 else plain
         products += _times_vanishing(plain, vanishing) if keeps_vanishing else plain
     return tuple(products)
 

@@ -254,6 +254,8 @@ class RateFormula:
             return theorem, page_of_lemmas(theorem)
         except (NoLemmas, Unsupported) as why:
             return str(why).rstrip(".")
+        except DAMAGED as error:  # the other page needs none of this
+            return f"the search for lemmas failed on this step ({type(error).__name__})"
 
     @property
     def certificate_of_page(self) -> Data | None:

@@ -101,7 +101,7 @@ class Legend:
         text += rf"${norm(chi)} = \varpi (1 - \varpi) {norm(V)}$, and ${norm(mean)}"
         if "sampled" in self.problem:
             text += rf" = \tfrac{{\varpi (1 - \varpi)}}{{n - 1}} {norm(DEVIATION)}$ without replacement, where "
-            text += r"$\tfrac1{n - 1} \le \tfrac2n$."
+            text += r"$\tfrac1{n - 1} \le \tfrac2n$; for $n = 1$ it is $0$."
         else:
             text += rf" = \tfrac{{\varpi (1 - \varpi)}}{{n}} {norm(V)}$."
         joins = rf" So ${norm(JOINED)} = (1 - \varpi) {norm(U)} + \varpi {norm('u + v')}$."
