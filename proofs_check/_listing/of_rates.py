@@ -6,7 +6,7 @@ import itertools
 import json
 from collections.abc import Iterator, Sequence
 
-from verify_rates.proofs_check._checker.formats import migrated
+from verify_rates.proofs_check._checker.formats import LEMMAS, migrated
 from verify_rates.proofs_check._listing.sums import Term, Vector, indented, written_sum
 
 MINIMISER = "x_star"
@@ -37,7 +37,11 @@ VARYING_DELAY = "delay returns the sum of its earlier arguments that arrive now.
 
 def rate_lines(certificate: dict) -> list[str]:
     """What an accepted certificate is about."""
-    return _Listing(migrated(certificate)).lines()
+    fields = migrated(certificate)
+    lines = _Listing(fields).lines()
+    if wider := fields.get(LEMMAS, {}).get("wider"):
+        lines += ["", "The lemmas are about the same method with their own letters:", *_Listing(fields | wider).lines()]
+    return lines
 
 
 class _Listing:

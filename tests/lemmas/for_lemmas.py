@@ -88,7 +88,26 @@ def stated_for(method, hyper=None, **assumed):
     return unchecked({"format": FORMAT, **stated(statement)}, method)
 
 
+def for_the_gap(method, kind):
+    """The statement of a stored theorem for the function gap: in the mean if convex, and at the end under PL."""
+    own = stored(f"{method}.{'strong' if kind == 'convex' else 'nonconvex'}")
+    form = {"values": [[1 + len(own["start"]), "1"]], "squares": []}
+    measure = {"calls": [["full_grad", [[[1, "1"]], []]]], "vectors": [], "forms": [form]}
+    own |= {"measure": measure, "about": own["about"] | {"measure": "function_gap"}}
+    if kind == "convex":
+        parameters = [one for one in own["parameters"] if one["name"] != "mu"]
+        bound = {"factor": "1", "start": {"D": "1/gamma"}, "floor": {"sigma2": "gamma"}}
+        return own | {"problem": own["problem"] | {"mu": "0"}, "parameters": parameters, "take": "mean", "bound": bound}
+    mu = {"name": "mu", "low": ["<", "0"], "highs": [["<=", "L"]], "unit": 1}
+    bound = {"factor": "1 - gamma*mu", "start": {"D": "1"}, "floor": {"sigma2": "gamma*L/mu"}}
+    problem = own["problem"] | {"pl": "mu"}
+    return own | {"problem": problem, "parameters": [mu, *own["parameters"]], "take": "last", "bound": bound}
+
+
 def stored(name):
+    method, _, kind = name.rpartition(".")
+    if kind in ("convex", "pl"):
+        return for_the_gap(method, kind)
     return json.loads((FOLDER / f"{name}.json").read_text(encoding="utf-8"))
 
 

@@ -14,6 +14,7 @@ from verify_rates.proofs_check._checker.lemmas.moves import Facts
 from verify_rates.proofs_check._checker.lemmas.step import Step
 from verify_rates.proofs_check._checker.lemmas.terms import Reader
 from verify_rates.proofs_check._checker.lemmas.theorem import _parameters, subject_of_lemmas
+from verify_rates.proofs_check._listing.of_rates import rate_lines
 from verify_rates.proofs_check._writers.theorems import confirm_theorem
 from verify_rates.proofs_check.checker import Refused, seal
 
@@ -163,3 +164,9 @@ def test_a_wider_statement_is_traced_again():
     certificate = edited(name, ("lemmas", "wider", "about", "hyper", "beta"), "1/(2 + 2*omega)")
     with pytest.raises(Refused, match="is not that of diana"):
         confirm_theorem(certificate)
+
+
+def test_without_the_code_the_wider_step_is_printed_too():
+    certificate = proved("gentle_feedback").certificate
+    first, second = "\n".join(rate_lines(certificate)).split("with their own letters:")
+    assert "alpha" in second and "alpha" not in first

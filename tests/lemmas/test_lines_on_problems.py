@@ -23,6 +23,7 @@ FIXED = {"n": 2, "m": 1, "share": Fraction(1, 2), "H": 2, "tau": 2}
 ROUNDING = 1e-9  # relative to the largest term of a line
 NONCONVEX = [f"{name}.nonconvex" for name in (*TARGETS, "fedavg", "sgd_momentum")]
 STRONG = [f"{name}.strong" for name in ("ef_sgd", "ef21", "diana", "gossip_sgd", "scaffold", "delayed_sgd")]
+OF_THE_GAP = [f"{name}.{kind}" for name in ("ef_sgd", "local_sgd") for kind in ("convex", "pl")]
 OWN = ["feedback_with_momentum", "gentle_feedback", "averages_by_a_coin"]
 
 
@@ -32,7 +33,7 @@ class World:
     def __init__(self, theorem, seed):
         self.fields, self.lemmas = theorem.subject, theorem.lemmas
         self.rng = rng = np.random.default_rng(seed)
-        self.is_convex = self.fields["problem"]["functions"] != "smooth"
+        self.is_convex = self.fields["problem"]["functions"] != "smooth" or "pl" in self.fields["problem"]
         L = (37, Fraction(1, 29))[seed % 2]
         bend = Fraction(int(rng.integers(1, 5) if self.is_convex else rng.integers(6, 10)), 10)
         self.a, self.c = float(L * (1 - bend)), float(L * bend)
@@ -193,7 +194,7 @@ def in_turn(first, second):
     return first * np.array([[1], [0]]) + second * np.array([[0], [1]])
 
 
-@pytest.mark.parametrize("name", [*NONCONVEX, *STRONG, *OWN])
+@pytest.mark.parametrize("name", [*NONCONVEX, *STRONG, *OF_THE_GAP, *OWN])
 def test_every_line_is_true_and_the_round_is_the_printed_one(name):
     theorem = proved(name)
     for seed in range(4):

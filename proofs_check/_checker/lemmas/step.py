@@ -169,7 +169,8 @@ class Step:
             stays = key.side == MEAN if name in self.matrices else name == AVERAGE and not self.is_local(key)
             return key if stays else key._replace(maps=(str(name), *key.maps))
 
-        return added(*((c, {image(key): ONE}) for key, c in v.items()))
+        images: list[tuple[Scalar, Vector]] = [(c, {image(key): ONE}) for key, c in v.items()]
+        return added(*images)
 
     def gradient(self, x: Vector) -> Vector:
         """Each worker's exact gradient at its x."""

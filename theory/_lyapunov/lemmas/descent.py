@@ -144,8 +144,8 @@ class Lemmas:
         """Add a multiple of  2 F(z) + L |x - z|^2 - F(x),  where F is f - inf f."""
         z, x = self.z, self.step.model
         a, away = self.step.gradient(z).mean, x - z
-        chain.ends = [*chain.ends, a]
-        chain.exact |= {Term(VALUE, z), Term(VALUE, x), square(a)}
+        ends, exact = chain.ends, chain.exact
+        chain.ends, chain.exact = [*ends, a], exact | {square(a)}  # until it cancels
         product = Term(PRODUCT, a, away)
         smooth = [(ONE, Term(VALUE, z)), (ONE, product), (L / 2, square(away)), (-ONE, Term(VALUE, x))]
         _with_fact(chain, "descent lemma", smooth, Use("descent", (z, x), weight))
@@ -153,6 +153,7 @@ class Lemmas:
         _with_fact(chain, "Young", young, Use("young_product", (a, away, L**-1), weight / 2))
         gap = [(2 * L, Term(VALUE, z)), (-ONE, square(a))]
         _with_fact(chain, "gradient and gap", gap, Use("gradient_below_gap", (z,), weight / L / 2))
+        chain.ends, chain.exact = ends, exact
 
     # --- the other terms of V ----------------------------------------------------------------------------------------
 

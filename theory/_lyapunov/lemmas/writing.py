@@ -62,7 +62,7 @@ class _Vectors:
         for v, written in list(self.points.items()):
             with suppress(NoLemmas):
                 self.points.setdefault(step.after(v), _alone("next", written))
-        self.special = {lemmas.z - step.minimiser: [*self.points[lemmas.z], ["-1", ["minimiser"]]]}
+        self.special: dict[Vec, Written] = {lemmas.z - step.minimiser: [*self.points[lemmas.z], ["-1", ["minimiser"]]]}
         if step.local_point is not None and (drift := drift_of(step)):
             self.points[step.local_point] = _alone("local point")
             self.special[drift] = [["1", ["local point"]], *self.plain(drift - step.local_point)]
@@ -97,7 +97,7 @@ class _Vectors:
         for key, c in sorted(v.entries.items(), key=self._place_in_sum):
             name = next(iter(key.maps), "")
             groups[name, key.unknown * (name in ("", AVERAGE))] += Vec([(key, c)])
-        items = []
+        items: list[tuple[Scalar, list[object]]] = []
         for (name, number), own in groups.items():
             if name:
                 c = _factor_in_front(list(own.entries.values()))
@@ -191,7 +191,10 @@ class _Writer:
         return [len(self.lines) - 1]
 
     def _of_sum(self, function: int, decay: Scalar, weighed: Weighed, first: list[Use]) -> list[int]:
-        left = [*_alone("next", ["function", function]), [f"-({self.formula(1 - decay)})", ["function", function]]]
+        left: Written = [
+            *_alone("next", ["function", function]),
+            [f"-({self.formula(1 - decay)})", ["function", function]],
+        ]
         uses = [Use("lemma", (1 + self.named.index(term),), weight) for term, weight in weighed.weights.items()]
         needs = [Use("short_step", (need,)) for need in weighed.needs]
         more = self.draft.absorbed if weighed is self.draft.first else []
@@ -219,7 +222,7 @@ class _Writer:
             data["rate"], data["times"] = self.formula(draft.rate), self.formula(draft.times)
             data["floor"] = self.lemma(self.sum(draft.level), draft.of_level)
             data["slower"] = draft.limits.written(draft.slower.ratio)
-        first = [["1", ["first", ["function", k]]] for k, function in enumerate(draft.functions) if function]
+        first: Written = [["1", ["first", ["function", k]]] for k, function in enumerate(draft.functions) if function]
         is_evident = len(draft.at_start) == 1 and draft.at_start[0].terms == [(ONE, draft.at_start[0].terms[0][1])]
         return data | {"start": [] if is_evident else self.lemma(first, draft.at_start)}
 
