@@ -43,7 +43,7 @@ def test_the_proof_fits_three_pages_and_stands_alone(name, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("name", [*NAMES, "fedavg.nonconvex", "ef_sgd.strong", "diana.strong"])
 def test_the_orders_are_those_of_the_search(name):
-    assert proved(name).shortfall.count == 0 and "is at least as good" in page(name)
+    assert proved(name).shortfall.worse == 0 and "is at least as good" in page(name)
     assert ("factors that vanish" in page(name)) == (name == "ef21.nonconvex")
 
 
@@ -117,7 +117,7 @@ def test_orders_are_compared_under_the_limits():
     orders = Orders(bound("delta/L", "gamma*L*(1 - delta)"), [factor("delta")], [factor("1 - delta")], [])
     assert orders.shortfall(bound("delta/9/L", "gamma^2*L^2*(1 - delta)/delta")) == ([], [], [], 0)
     assert orders.shortfall(bound("1/L", "gamma*L")) == ([], [], [], 1)
-    assert orders.shortfall(bound("delta^2/L", "gamma*L/delta")).count == 2
+    assert orders.shortfall(bound("delta^2/L", "gamma*L/delta")).worse == 2
 
 
 def test_weights_with_a_residue_of_the_solver_are_not_shown():

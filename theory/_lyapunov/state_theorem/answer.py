@@ -269,7 +269,7 @@ class RateFormula:
         if isinstance(self._in_lemmas, str):
             return f"the page has no proof in lemmas: {self._in_lemmas}."
         theorem = self._in_lemmas[0]
-        orders = "worse orders" if theorem.shortfall.count else "other constants"
+        orders = "worse orders" if theorem.shortfall.worse else "other constants"
         wider = listed([theorem.parameters[name].written() for name in theorem.freed] or [""])
         return f"the page proves a theorem with {orders} line by line{f', for all {wider}' * bool(wider)}."
 

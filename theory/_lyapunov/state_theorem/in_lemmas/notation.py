@@ -53,7 +53,7 @@ class Notation:
                 primes = sum(letter.rstrip("'") == self.of_kinds[kind] for letter in self.draws.values())
                 self.draws[name] = self.of_kinds[kind] + "'" * primes
         self.matrices: dict[str, str] = {}
-        local = [LOCAL_GRADIENT, *[["drawn", "0.0"]] * ("0.0" in self.draws)] * self.is_summed
+        local: list[Written] = [LOCAL_GRADIENT, *[["drawn", "0.0"]] * ("0.0" in self.draws)] * self.is_summed
         self.averages = [(item, self._spare_letter(CAPITALS)) for item in local]
 
     def _spare_letter(self, names: Sequence[str] = SPARE_LETTERS) -> str:

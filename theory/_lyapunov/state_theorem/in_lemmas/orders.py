@@ -35,7 +35,8 @@ class Shortfall(NamedTuple):
     lacking: int
 
     @property
-    def count(self) -> int:
+    def worse(self) -> int:
+        """The number of those that are worse by a power."""
         return len(self.limits) + len(self.terms) + len(self.progress)
 
 

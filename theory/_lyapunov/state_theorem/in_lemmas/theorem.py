@@ -130,7 +130,7 @@ def _ranked(first: Wording, subject: Subject) -> list[Draft]:
         strictness = draft.limits.strictness[0] if shortfall.limits else 0
         constants = [1 / min(limit.size for limit in bound.limits), *(term.size for term in bound.floor)]
         cost = draft.length + LINES_FOR_HALF * math.log2(max(constants))
-        return len(shortfall.limits), strictness, shortfall.count, shortfall.lacking, cost
+        return len(shortfall.limits), strictness, shortfall.worse, shortfall.lacking, cost
 
     short = [draft for draft in itertools.islice(drafts(subject.fields), MOST_DRAFTS) if draft.length <= MOST_LINES]
     if not short:
