@@ -168,9 +168,9 @@ CLAUSES = {
         rf"every message arrives once, after any delay up to $\tau$ that is equal for all workers; {FIXED_ON_SENDING}",
     ),
     "stale": Clause(
-        "stale gives each worker the shared model of at most <tau> rounds before, "
+        "stale gives each worker the argument of this call or of a call at most <tau> rounds before, "
         f"which is x_0 before the start; {AGES}",
-        r"$\mathrm{stale}_i$ gives worker $i$ the shared model of at most $\tau$ rounds before, "
+        r"$\mathrm{stale}_i$ gives worker $i$ the argument of this call or of a call at most $\tau$ rounds before, "
         rf"which is $x^0$ before the start; {AGES}",
     ),
 }

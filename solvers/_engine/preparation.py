@@ -34,6 +34,7 @@ from verify_rates.solvers._own import is_own, repeats
 from verify_rates.solvers._sampling import sample_size, with_sampled_means
 from verify_rates.solvers._sums import require_names
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._traced.clock import MAX_PERIOD
 from verify_rates.solvers._worker_weights import require_weighted_words
 from verify_rates.solvers.measures import MEASURES, get_measure
 from verify_rates.solvers.method import DEGREE, Method, at, get_method
@@ -260,8 +261,19 @@ def _ages(delays: Delays, method: Method, h: NamedTuple, steps: int, problem: Or
     ages = Ages(tau, problem.n, rounds, sampled, first_row=int(reads_new_model(method, h)))
     if delays is None or (isinstance(delays, str) and delays == "any"):
         return ages
+    _require_one_read(method, h, steps)
     require_memory(_BYTES_AN_ENTRY * rounds * problem.n, f"the ages of {rounds} rounds", "take fewer steps")
     return replace(ages, given=delays if callable(delays) else ages.checked_table(delays))
+
+
+def _require_one_read(method: Method, h: NamedTuple, steps: int) -> None:
+    """Each call of stale takes the next row of a table, so more calls would run out of rows."""
+    first_round = range(min(steps, method.rounds(at(h, 0)), MAX_PERIOD))
+    if sum("stale" in words_at(method, h, t) for t in first_round) > 1:
+        raise UsageError(
+            f"delays has the ages of each round, but {method.name} calls stale in several steps of a round; "
+            "call it once a round, or leave delays out."
+        )
 
 
 def _varying_delays(delays: Delays, method: Method, h: NamedTuple, steps: int) -> np.ndarray | str:

@@ -149,6 +149,16 @@ def test_a_step_that_only_looks_like_a_stale_read_is_refused(read, hyper, messag
         vr.simulate(Method("looks_stale", step, State, hyper), EXACT, {"gamma": GAMMA}, steps=2)
 
 
+def test_a_table_is_refused_if_a_round_would_take_several_of_its_rows():
+    def step(s, w, h, t):
+        g = vr.mean(w, vr.grad(w, vr.stale(w, s.x)))
+        return State(s.x - h.gamma * g, g)
+
+    method = Method("reads_twice", step, State, Hyper, rounds=lambda h: 2)
+    with pytest.raises(UsageError, match="calls stale in several steps of a round"):
+        vr.simulate(method, EXACT, {"gamma": GAMMA}, steps=6, delays=[0, 1, 2])
+
+
 def test_it_sends_what_the_synchronous_method_sends():
     ours, theirs = (vr.traffic(name, {"H": 4}, d=100, n=N) for name in ("fedbuff", "fedavg"))
     assert (ours.up_per_round, ours.down_per_round) == (theirs.up_per_round, theirs.down_per_round)

@@ -182,6 +182,16 @@ def test_without_ages_it_is_the_rate_of_sgd():
     problem = {"mu": 0.1, "n": 4, "sigma2": 1}
     ours, plain = vr.rate("async_sgd", {"gamma": 0.5, "tau": 0}, **problem), vr.rate("gd", {"gamma": 0.5}, **problem)
     assert (ours.factor, ours.floor) == pytest.approx((plain.factor, plain.floor))
+    assert "stale gives" not in str(ours)
+
+
+@pytest.mark.exhaustive
+def test_without_ages_it_has_the_theorem_of_sgd():
+    problem = {"functions": "smooth", "n": 2, "sigma2": 1}
+    theorem = vr.rate("async_sgd", {"gamma": 0.05, "tau": 0}, **problem).formula()
+    assert theorem.standing == "proved" and "tau" not in theorem.region
+    assert "tau=0" in str(theorem).replace(" ", "")
+    assert theorem.complexity == "O(L F0/eps + L sigma2 F0/(n eps^2))"
 
 
 @pytest.mark.slow
@@ -219,4 +229,4 @@ def test_a_stored_theorem_holds_for_every_tau(name):
     theorem = stored_theorem(name)
     assert "1 <= tau" in theorem.region
     assert min(limit.power("tau") for limit in theorem.bound.limits) == -1
-    assert "stale gives each worker" in str(theorem)
+    assert "stale gives each worker" in str(theorem) and "x is the shared model" in str(theorem)

@@ -7,6 +7,7 @@ so the text has to exclude that one.  All functions are x^2/2, or that plus a sl
 import json
 import subprocess
 import sys
+from typing import NamedTuple
 
 import numpy as np
 import pytest
@@ -14,6 +15,7 @@ import pytest
 import verify_rates as vr
 from verify_rates.checks.reports._counterexamples.written import script_of
 from verify_rates.checks.reports.witness import stored
+from verify_rates.solvers.method import Method
 
 pytestmark = pytest.mark.slow
 SEEDS = 32
@@ -87,7 +89,52 @@ def test_a_worker_reads_one_whole_model():
     tau, gamma = 192, 1 / 768
     answer = vr.rate("async_sgd", {"gamma": gamma, "tau": tau}, functions="smooth", sigma2=1, n=1)
     assert with_stale_reads(gamma, tau, worst_subset) > 2 * answer.floor
-    assert "the shared model of at most tau rounds before" in printed(answer)
+    assert "the argument of this call or of a call at most tau rounds before" in printed(answer)
+
+
+class WithLookahead(NamedTuple):
+    x: vr.Shared
+    y: vr.Shared
+
+
+class WithAges(NamedTuple):
+    gamma: float
+    tau: int
+
+
+def looks_ahead(s, w, h, t):
+    """A long step, and then back to a share gamma of it."""
+    if t % 2 == 0:
+        return WithLookahead(s.x - vr.mean(w, vr.grad(w, vr.stale(w, s.x))), s.x)
+    return WithLookahead(s.y + h.gamma * (s.x - s.y), s.y)
+
+
+def after_looking_ahead(gamma, tau, rounds, reads_inside):
+    """The squared distance from x_0 = 1, if the worker reads the least model that it may."""
+    x, models = 1.0, [1.0]
+    for _ in range(rounds):
+        ahead = x - min(models[:: -1 if reads_inside else -2][: 1 + tau * (1 + reads_inside)])
+        x += gamma * (ahead - x)
+        models += [ahead, x]
+    return x * x
+
+
+def test_a_worker_reads_no_model_from_inside_a_round():
+    gamma, tau, rounds = 0.02, 4, 400
+    method = Method("looks_ahead", looks_ahead, WithLookahead, WithAges, start=("x", "y"), rounds=lambda h: 2)
+    answer = vr.rate(method, {"gamma": gamma, "tau": tau}, mu=0.5, n=1)
+    of_calls, of_all_steps = (after_looking_ahead(gamma, tau, rounds, inside) for inside in (False, True))
+    assert of_calls < answer.bound(rounds, 1) < of_all_steps / 10
+    assert "the argument of this call or of a call at most tau rounds before" in printed(answer)
+
+
+@pytest.mark.parametrize("method", ["async_sgd", "fedbuff"])
+def test_the_bound_is_about_the_shared_model_and_not_about_those_of_the_workers(method):
+    """After tau rounds, they may all still be x_0."""
+    tau = 12
+    answer = vr.rate(method, {"gamma": 0.01, "tau": tau}, mu=0.9, n=1)
+    assert answer.bound(tau, 1) < 0.9
+    assert "x is the shared model" in printed(answer)
 
 
 def with_arrivals(gamma, arrives):

@@ -196,7 +196,7 @@ class Rate(Answer, Brief):
             yield f"gamma is tuned for {self.statement['tuned']}, by a local search"
         unit = "steps" if self.steps_per_round == 1 else f"rounds of {self.steps_per_round} steps"
         limit = f" and up to {self.last_round:.0f}" if math.isfinite(self.last_round) else ""
-        yield f"k counts {unit}, from {self.first_round} on{limit}; x is the mean of the workers' models"
+        yield f"k counts {unit}, from {self.first_round} on{limit}; {statement.meaning_of_x}"
         initial = "||x_0 - x*||^2" if statement.has_minimiser else "f(x_0) - inf f"
         copies = " and ".join(self.statement.get(Key.COPIES, ()))
         cause = f"; the last term pays for starting {copies} at 0 and not at x_0" * bool(copies)

@@ -335,7 +335,7 @@ class Wording:
             yield UNKNOWN_CONSTANTS
         counted = "steps" if self.steps == 1 else f"rounds of {self.steps} steps"
         initial = "D = ||x_0 - x*||^2" if statement.has_minimiser else "F0 = f(x_0) - inf f"
-        yield f"k counts {counted}, from {self.bound.first} on; x is the mean of the workers' models; {initial}"
+        yield f"k counts {counted}, from {self.bound.first} on; {statement.meaning_of_x}; {initial}"
         if statement.is_sum and statement.data["measure"] == "function_gap":
             yield f"F = {' + '.join(statement.objective)}"
         yield from self.whole_numbers()

@@ -347,8 +347,8 @@ def sample(record: Record) -> Iterator[Sentence]:
 
 
 def stale_models(record: Record) -> Iterator[Sentence]:
-    """How old a worker's model may be, and what its age may depend on."""
-    if record.data.get(Key.STALE):
+    """How old a worker's model may be, and what its age may depend on.  With tau = 0 there is nothing to assume."""
+    if record.data.get(Key.STALE) and record.data.get("hyper", {}).get("tau") != 0:
         yield clause("stale", tau="tau")
 
 

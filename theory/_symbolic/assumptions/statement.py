@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from verify_rates._support.later import later
+from verify_rates.solvers.words import Kind
 from verify_rates.theory._symbolic.assumptions.letters import Letters
 from verify_rates.theory._symbolic.assumptions.numbers import as_text, as_typed
 from verify_rates.theory._symbolic.assumptions.record import Draw, Key, Record
@@ -91,6 +92,16 @@ class Statement(Record):
         if self.counts_steps:
             return "per step"
         return "per round" if self.steps_per_round == 1 else f"per round of {self.steps_per_round} steps"
+
+    @property
+    def meaning_of_x(self) -> str:
+        """The model that a rate measures.  Where workers read it late or keep their own, it is not their mean."""
+        method = self.method
+        if method and method.kinds.get("x") is Kind.SHARED:
+            have_their_own = any(method.kinds[name] is Kind.PER_WORKER for name in method.start)
+            if have_their_own or self.data.get(Key.STALE):
+                return "x is the shared model"
+        return "x is the mean of the workers' models"
 
     @property
     def minimisers(self) -> str:
