@@ -57,6 +57,7 @@ nav:
   - Guides:
       - guides/compare.md
       - guides/models.md
+      - guides/asynchrony.md
       - guides/methods.md
       - guides/rates.md
       - guides/claims.md

@@ -31,6 +31,7 @@ WITH_OUTPUTS = [
     for name, text in PAGES.items()
     if name.startswith(("guides/", "reference/")) and "```text" in text and name not in (*GENERATED, *WITH_OWN_TESTS)
 ]
+TAKE_MINUTES = ("guides/asynchrony",)
 WITH_PROGRAMS = ("reference/methods", "reference/runs", "guides/rates")
 # A command or a program, and directly below it what it prints.
 EXAMPLE = re.compile(r"^(?:    verify-rates ([^\n]*)\n|```python\n([^`]*)```\n)\n```text\n([^`]*)```", re.MULTILINE)
@@ -97,7 +98,7 @@ def test_every_shown_output_has_its_command_or_program(page):
 @pytest.mark.parametrize(
     ("command", "program", "shown"),
     [
-        pytest.param(*example, id=f"{page}-{number}")
+        pytest.param(*example, id=f"{page}-{number}", marks=[pytest.mark.exhaustive] * (page in TAKE_MINUTES))
         for page in WITH_OUTPUTS
         for number, example in enumerate(EXAMPLE.findall(PAGES[page]), start=1)
     ],
@@ -146,6 +147,11 @@ def test_the_guide_to_models_shows_the_program_and_the_output_of_its_notebook():
     executed = " ".join(model["source"] + comparison["source"])
     assert program.replace("print(result)", "result").split() == executed.split()
     assert shows(words_of(shown), words_of("".join(comparison["outputs"][-1]["data"]["text/plain"])))
+
+
+def test_the_guide_to_asynchrony_shows_the_step_of_fedbuff():
+    _, body = programs(PAGES["guides/asynchrony"])[0].split("\n", 1)
+    assert body.replace("vr.", "") in (ROOT / "solvers" / "methods" / "fedbuff.py").read_text()
 
 
 def test_the_step_function_is_that_of_the_example():

@@ -109,11 +109,12 @@ class AsynchronousCosts(Costs):
 
 
 def arrived(lattice: Lattice, choice: Choice, task: Task) -> Arrived:
-    """If the choice waits for all workers, the shares are those that the smallest buffer would give them."""
+    """If the choice waits for all workers, the shares are the most uneven ones that another buffer would give them."""
     costs, link = cast(AsynchronousCosts, lattice.costs), lattice.link
     found, workers = costs.timing(link, choice), costs.workers(choice)
-    weighed = workers.buffer if workers.buffer < workers.n else int(min(lattice.values[BUFFER]))
-    shares = costs.timing(link, choice | {BUFFER: weighed}).shares
+    buffers = [workers.buffer] if workers.buffer < workers.n else map(int, lattice.values[BUFFER])
+    of_each = {size: costs.timing(link, choice | {BUFFER: size}).shares for size in buffers}
+    weighed, shares = max(of_each.items(), key=lambda pair: np.ptp(pair[1]))
     times = workers.times.distribution
     is_by_chance = varies(times) and len(set(times)) == 1
     if is_by_chance or shares.max() < UNEVEN * shares.min():
