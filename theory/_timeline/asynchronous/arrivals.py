@@ -145,7 +145,7 @@ def timing(workers: AsynchronousWorkers) -> Timing:
     ends = np.pad([line.ends for line in lines], ((0, 0), (1, 0)))
     first = rounds // SETTLING
     paces = (ends[:, -1] - ends[:, first]) / (rounds - first)
-    used = sum(np.bincount(line.workers.ravel(), minlength=workers.n) for line in lines)
+    used: np.ndarray = np.bincount(np.ravel([line.workers for line in lines]), minlength=workers.n)
     dropped = sum(line.dropped for line in lines)
     are_rounds_alike = workers.buffer == workers.n  # then all of them serve to estimate the first ones
     return Timing(
@@ -155,7 +155,7 @@ def timing(workers: AsynchronousWorkers) -> Timing:
         mean_age=float(np.mean([line.ages.mean() for line in lines])),
         oldest=max(int(line.ages.max()) for line in lines),
         dropped=float(dropped / (dropped + np.sum(used))),
-        shares=used / np.sum(used),
+        shares=used / float(used.sum()),
     )
 
 

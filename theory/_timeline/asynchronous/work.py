@@ -129,7 +129,8 @@ def asynchronous(
 ) -> AsynchronousWorkers:
     """The method's workers.  ``times`` has an entry for each, and ``network`` the other arguments of a time line."""
     n = len(times.distribution)
-    question = asked(method, hyper, **{**network, "compute": 1.0, "n": n, "sampled": None})
+    given = {**network, "compute": 1.0, "n": n, "sampled": None}
+    question = asked(method, hyper, **given)  # type: ignore[arg-type]
     work = work_of(question.method, question.hyper)
     average, alone = (_average(question, work.load, senders, n) for senders in (buffer, 1))
     encoding = work.compressions * float(question.costs.encode)

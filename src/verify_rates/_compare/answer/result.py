@@ -170,7 +170,7 @@ class Arrived:
     tau, dropped : an update that is older than so many rounds is paid for and dropped; and the share of such updates.
     mean_age : in rounds, of the updates that are used.
     shares : each worker's share of these.  Differences of under a tenth, or by chance alone, are left out.
-    buffer_of_shares : it gives these shares.  If ``buffer`` takes all workers, it is the one that makes them most uneven.
+    buffer_of_shares : it gives these shares.  If ``buffer`` takes all workers, it is the one with the most uneven.
     shift : the error at the minimiser of the objective with these shares as weights, over the first error.
     """
 
