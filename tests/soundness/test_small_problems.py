@@ -234,6 +234,31 @@ def test_the_same_problem_refutes_the_claim_at_its_true_constants(assumption):
     assert outcome(check_small(OUTSIDE[assumption][0], POINT | {"B_own": 1, "problem": VALLEYS})) is Verdict.REFUTED
 
 
+def next_to_the_minimiser(x0):
+    """Gradient descent with the step 1/L meets its bound exactly, while the workers' gradients cancel."""
+    curvatures = [[[1]] * 5] * 2
+    problem = {
+        "kinds": [0, 1, 0],
+        "knots": [[-1], [1], [2], [3]],
+        "curvatures": curvatures,
+        "apart": [-20],
+        "tilt": [0],
+    }
+    return {"N": 8, "n": 3, "d": 1, "L": 1, "gamma": 1, "F0": x0**2 / 2, "problem": VALLEYS | problem | {"x0": [x0]}}
+
+
+@pytest.mark.parametrize(("factor", "verdict"), [(2, Verdict.CONSISTENT), (1.5, Verdict.REFUTED)])
+def test_the_rounding_of_gradients_that_cancel_refutes_nothing(factor, verdict):
+    theorem = claim(f"{factor}*F0/(gamma*N)", SMOOTH, measure="grad_norm", take="mean")
+    for x0 in np.outer([1, -1], np.geomspace(3e-12, 1e-9, 4)).flat:
+        assert outcome(check_small(theorem, next_to_the_minimiser(float(x0)))) is verdict
+
+
+def test_a_start_that_is_lost_in_rounding_is_no_problem():
+    with pytest.raises(vr.UsageError, match="lost in the rounding"):
+        check_small(claim("F0", SMOOTH), next_to_the_minimiser(1e-15))
+
+
 def test_a_lower_second_valley_is_no_problem():
     deeper = copy.deepcopy(VALLEYS)
     deeper["knots"][2][0] = deeper["knots"][3][0] = 5

@@ -30,6 +30,8 @@ MOST_WORKERS, MOST_COORDINATES = 1024, 128
 OF_COORDINATES = {"knots": (4,), "curvatures": (2, 5), "apart": (), "tilt": (), "x0": ()}  # with their first axes
 USUAL = {"heavier": 1.0, "sigma2": 0.0, "skew": 0.5, "mixing": 0.0, "sent": 1.0, "scale": 1.0, "bias": 0.0}
 USUAL |= {"radius": math.inf, "ages": 0.0}
+ROUNDING = 1e-14  # far more than the share of the workers' gradients that rounding leaves in their mean
+MOST_BLUR = 0.5
 
 
 class Form(enum.StrEnum):
@@ -158,6 +160,18 @@ class Small:
         """Whether some workers have different functions."""
         return bool(self.functions.zeta2_sup.any())
 
+    @property
+    def blur(self) -> ndarray:
+        """The share of the start by which rounding can move the minimiser, (d, problems).
+
+        Near the minimiser, the workers' gradients cancel in their mean, but their rounding errors do not.
+        """
+        error = ROUNDING * (abs(self.apart) + abs(self.tilt))
+        pull = np.maximum(
+            self.functions.mean_curvatures[MIDDLE] * abs(self.x0), abs(self.functions.mean_gradient(self.x0))
+        )
+        return np.divide(error, pull, out=np.zeros(pull.shape), where=pull > 0)
+
     def ages_in(self, round_number: int, tau: int) -> ndarray:
         """Of the workers' stale models, (n, problems)."""
         ages = np.where((self.ages == Ages.UNEQUAL) & (np.arange(self.n)[:, None] % 2 == 1), 0, tau)
@@ -182,6 +196,7 @@ class Small:
             yield "a further term must be convex", (term.curvature >= 0) & (term.corner >= 0)
             yield "a set must contain 0", (term.low <= 0) & (term.high >= 0)
         yield "the start must have a finite value", np.isfinite(self.gap(self.x0))
+        yield "the start must not be lost in the rounding of the gradients", (self.blur <= MOST_BLUR).all(axis=0)
         yield "weights must be positive", (self.heavier > 0) & np.isfinite(self.heavier)
         yield "the noise must have a variance", (self.sigma2 >= 0) & (self.skew > 0) & (self.skew < 1)
         yield "a mixing matrix has no negative entry", (self.mixing <= 1) & (self.mixing * (self.n - 1) >= -1)

@@ -119,8 +119,11 @@ def is_never_negative(case: Case) -> bool:
 
 
 def _twice(job: Job, run: Callable[[Job, np.random.Generator, bool], Measured], seed: int) -> Measured:
-    """The lesser of two runs with the same draws.  The second shows whether rounding has decided the first."""
-    nudged = replace(job, problem=replace(job.problem, x0=NUDGE * job.problem.x0))
+    """The lesser of two runs with the same draws.  The second shows whether rounding has decided the first.
+
+    It starts nearer to the minimiser, by more than the rounding of the gradients can make up for.
+    """
+    nudged = replace(job, problem=replace(job.problem, x0=(NUDGE - job.problem.blur) * job.problem.x0))
     first, second = (run(one, np.random.default_rng([seed, 1]), one is nudged) for one in (job, nudged))
     return first._replace(values=np.minimum(first.values, second.values), drew=first.drew or second.drew)
 
