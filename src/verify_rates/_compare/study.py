@@ -19,10 +19,10 @@ from functools import cache
 import numpy as np
 
 from verify_rates._compare.answer.result import CLOSE, Arrived, Basis, Point, Study, Trace, Tuning
+from verify_rates._compare.arrived import arrived
 from verify_rates._compare.question.axes import Axis, Link
 from verify_rates._compare.question.entries import DELAY
 from verify_rates._compare.question.settings import BATCHES, Choice, batches_of, without_batches
-from verify_rates._compare.runs.asynchronous import arrived
 from verify_rates._compare.runs.lattice import Lattice
 from verify_rates._compare.runs.measured import Measured
 from verify_rates._compare.runs.probes import has_momentum, is_plain_sgd

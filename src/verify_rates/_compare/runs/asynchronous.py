@@ -6,38 +6,26 @@ steps to the target depend on the network (the *link*), and each network gets it
 as many rounds in the mean of many time lines.
 
 Unless the user has given tau, it is the oldest age in these time lines, so that next to nothing is dropped.
-``arrived`` sums up a *choice* of the tuned settings for the answer.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import cast
 
-import numpy as np
-
-from verify_rates._compare.answer.result import Arrived
 from verify_rates._compare.question.axes import Link
 from verify_rates._compare.question.entries import DELAY
 from verify_rates._compare.question.settings import BUFFER, COUNTS, Choice, Settings, batches_of
-from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.costs import Costs
-from verify_rates._compare.runs.lattice import Lattice
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._worker_weights import weights_of
 from verify_rates.solvers.method import Method
 from verify_rates.theory._seconds.network import Network
 from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers, Timing, timing
 from verify_rates.theory._timeline.asynchronous.work import asynchronous, work_of
 from verify_rates.theory._timeline.question import asked
 from verify_rates.theory._timeline.random_pace import RandomTimes
-from verify_rates.theory._timeline.stragglers import varies
 
 OLDEST = COUNTS[-1]  # a run keeps at most so many earlier models, unless the user asks for more
-UNEVEN = 1.1  # between the workers' shares of the updates; a smaller factor is not worth a word
-MOST_DESCENTS = 20_000  # steps towards the minimiser of the weighted objective
-EXACT = 0.005  # the relative error of its distance
 
 
 class AsynchronousCosts(Costs):
@@ -106,48 +94,3 @@ class AsynchronousCosts(Costs):
         updates = choice[BUFFER] / (1 - self.timing(self._link, choice).dropped)
         each = self.pieces * updates / n / self._round(choice)
         return each * costs.bits(load), each * costs.bits(load._replace(summands=max(1, n - 1)))
-
-
-def arrived(lattice: Lattice, choice: Choice, task: Task) -> Arrived:
-    """If the choice waits for all workers, the shares are the most uneven ones that another buffer would give them."""
-    costs, link = cast(AsynchronousCosts, lattice.costs), lattice.link
-    found, workers = costs.timing(link, choice), costs.workers(choice)
-    buffers = [workers.buffer] if workers.buffer < workers.n else map(int, lattice.values[BUFFER])
-    of_each = {size: costs.timing(link, choice | {BUFFER: size}).shares for size in buffers}
-    weighed, shares = max(of_each.items(), key=lambda pair: np.ptp(pair[1]))
-    times = workers.times.distribution
-    is_by_chance = varies(times) and len(set(times)) == 1
-    if is_by_chance or shares.max() < UNEVEN * shares.min():
-        shares = np.full(workers.n, 1 / workers.n)
-    return Arrived(
-        workers=workers.n,
-        buffer=workers.buffer,
-        tau=workers.tau,
-        mean_age=found.mean_age,
-        dropped=found.dropped,
-        shares=shares.tolist(),
-        buffer_of_shares=weighed,
-        shift=shift_by(shares, task) if np.ptp(shares) else 0.0,
-    )
-
-
-def shift_by(shares: np.ndarray, task: Task) -> float:
-    """The error at the minimiser of the objective with these weights, as a share of the first; NaN if it is unknown.
-
-    Nesterov's method finds it.  With strong convexity, a point lies within ``|gradient|/mu`` of it.
-    """
-    if task.measure != "distance" or not {"L", "mu"} <= task.values.keys():
-        return math.nan
-    L, mu, x_star = task.values["L"], task.values["mu"], np.asarray(task.problem.constants.x_star)
-    weights = shares * weights_of(task.problem)
-    momentum = (math.sqrt(L) - math.sqrt(mu)) / (math.sqrt(L) + math.sqrt(mu))
-    negligible = EXACT**2 * math.sqrt(task.target * task.values["D"])
-    x = ahead = x_star
-    for _ in range(MOST_DESCENTS):
-        gradient = weights @ task.problem.grads(ahead) / weights.sum()
-        distance = float(np.linalg.norm(ahead - x_star))
-        if np.linalg.norm(gradient) / mu <= max(EXACT * distance, negligible):
-            return distance**2 / task.values["D"]
-        x, before = ahead - gradient / L, x
-        ahead = x + momentum * (x - before)
-    return math.nan
