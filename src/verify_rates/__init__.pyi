@@ -90,6 +90,7 @@ from verify_rates.solvers.words import sign as sign
 from verify_rates.solvers.words import spread as spread
 from verify_rates.solvers.words import sqnorm as sqnorm
 from verify_rates.solvers.words import sqrt as sqrt
+from verify_rates.solvers.words import stale as stale
 from verify_rates.solvers.words import times as times
 from verify_rates.solvers.words import total as total
 from verify_rates.solvers.words import tree_mean as tree_mean
@@ -249,6 +250,7 @@ __all__ = [
     "spread",
     "sqnorm",
     "sqrt",
+    "stale",
     "stragglers",
     "sublinear",
     "sweep",
