@@ -203,9 +203,10 @@ def _theorem_written(
         if paper.path and formula.certificate:
             say(SUPPLEMENT)
         return is_written
-    if formula.certificate is None:
+    certificate = formula.certificate_of_page if has_page else formula.certificate
+    if certificate is None:
         say("no certificate: a conjecture has none; without --formula, the bound for these parameter values has one.")
         return False
-    write(formula.certificate_of_page if has_page else formula.certificate, path)
+    write(certificate, path)
     say(f"certified for all parameters; check it with: {_command('check-certificate', path)}")
     return is_written

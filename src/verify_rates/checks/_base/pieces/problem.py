@@ -196,7 +196,7 @@ class Small:
             yield "a further term must be convex", (term.curvature >= 0) & (term.corner >= 0)
             yield "a set must contain 0", (term.low <= 0) & (term.high >= 0)
         yield "the start must have a finite value", np.isfinite(self.gap(self.x0))
-        yield "the start must not be lost in the rounding of the gradients", (self.blur <= MOST_BLUR).all(axis=0)
+        yield "the start must not be lost in the rounding of the gradients", self.blur.max(axis=0) <= MOST_BLUR
         yield "weights must be positive", (self.heavier > 0) & np.isfinite(self.heavier)
         yield "the noise must have a variance", (self.sigma2 >= 0) & (self.skew > 0) & (self.skew < 1)
         yield "a mixing matrix has no negative entry", (self.mixing <= 1) & (self.mixing * (self.n - 1) >= -1)
