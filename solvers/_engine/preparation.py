@@ -268,7 +268,7 @@ def _ages(delays: Delays, method: Method, h: NamedTuple, steps: int, problem: Or
 
 def _require_one_read(method: Method, h: NamedTuple, steps: int) -> None:
     """Each call of stale takes the next row of a table, so more calls would run out of rows."""
-    first_round = range(min(steps, int(method.rounds(at(h, 0))), MAX_PERIOD))
+    first_round = range(int(min(steps, method.rounds(at(h, 0)), MAX_PERIOD)))
     if sum("stale" in words_at(method, h, t) for t in first_round) > 1:
         raise UsageError(
             f"delays has the ages of each round, but {method.name} calls stale in several steps of a round; "

@@ -103,8 +103,8 @@ def test_text_is_never_run():
         value_of("__import__('os').getcwd()", {})
 
 
-def test_parabolas_meet_every_constant_but_bounded_gradients():
-    assert CONSTANTS.keys() - KNOWN == {"L", "mu", "G2"}  # the class of functions states the first two
+def test_parabolas_meet_every_constant_but_bounded_gradients_and_directed_graphs():
+    assert CONSTANTS.keys() - KNOWN == {"L", "mu", "G2", "gain", "fade"}  # the class of functions states the first two
 
 
 @pytest.mark.parametrize("take", ["last", "mean", "mean_of_steps"])
@@ -319,11 +319,12 @@ TWO_VALUES = {  # the method, and two questions
     "mask": ("loscar", {"mask": 0.25}, {"mask": 0.75}),
     "mixing": ("gossip_sgd", {"mixing": 0.25}, {"mixing": 0.75}),
     "consensus": ("gossip_sgd", {"consensus": 0.25}, {"consensus": 0.75}),
+    "gain": ("push_sum", *({"mixing": "directed_ring", "n": n} for n in (3, 4))),
 }
 
 
 def test_every_constant_is_asked_at_two_values():
-    assert TWO_VALUES.keys() >= CONSTANTS.keys()
+    assert TWO_VALUES.keys() >= CONSTANTS.keys() - {"fade"}  # only linear rates have it, and these get no formula
 
 
 @pytest.mark.exhaustive

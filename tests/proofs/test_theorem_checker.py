@@ -177,9 +177,10 @@ def test_a_tampered_certificate_is_refused(name):
 
 
 def assuming(name, text):
-    """The statement of SGD with one more assumption.  Only pl needs nonconvex functions."""
+    """The statement of SGD with one more assumption.  Only pl needs nonconvex functions, and fade weighs a gain."""
     nonconvex = [("problem", "functions", "smooth"), ("problem", "mu", "0"), ("bound", "start", {})] * (name == "pl")
-    return edited(*nonconvex, ("problem", name, text))
+    gain = [("problem", "gain", "2")] * (name == "fade")
+    return edited(*nonconvex, *gain, ("problem", name, text))
 
 
 @pytest.mark.parametrize("name", ASSUMPTIONS)
