@@ -79,7 +79,7 @@ def stated_for(method, hyper=None, **assumed):
     """A first theorem in delta and n that keeps all other numbers.  Its bound is that of SGD, and is not proved."""
     compressor = {name: assumed[name] for name in ("delta", "omega") if name in assumed}
     problem = {name: value for name, value in (NONCONVEX | assumed).items() if name not in compressor}
-    problem |= {"compressor": compressor or None, "measure": "grad_norm", "zeta2_star": None}
+    problem = {"compressor": compressor or None, **problem, "measure": "grad_norm", "zeta2_star": None}
     question = rate_question(method, {"gamma": 0.01, **(hyper or {})}, problem)
     parameters = (*[Parameter("delta")] * ("delta" in assumed), Parameter("n", Range.RECIPROCAL))
     gamma, values = symbol("gamma"), {one.name: one.symbol for one in parameters}

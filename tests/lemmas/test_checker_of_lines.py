@@ -49,6 +49,7 @@ def half(formula):
         ("ef_sgd.nonconvex", ("lemmas", "lines", 0, 1, 1, 0), ["1", "lemma", 0], "has no fact"),
         ("ef_sgd.nonconvex", ("lemmas", "lines", 2, 1, 1, 0, 2), 2, "an earlier lemma"),
         ("ef_sgd.nonconvex", ("lemmas", "updates", 0, 1, 0, 0), "1", "another step"),
+        ("ef_sgd.nonconvex", ("lemmas", "virtual step", 0, 0), half, "virtual sequence makes another step"),
         ("ef_sgd.nonconvex", ("lemmas", "relations"), lambda own: [*own, [1, 0, []]], "does not hold in every round"),
         ("ef_sgd.nonconvex", ("steps", 0, "vectors", 0, 0, 1, 1), "-2", "another step"),
         ("ef_sgd.nonconvex", ("problem", "zeta2_sup"), None, "has no zeta2_sup"),

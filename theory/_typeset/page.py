@@ -17,9 +17,12 @@ from typing import NamedTuple
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._typeset.setting import Setting, measure_of_ours
+from verify_rates.theory._typeset.sums import broken, printed_width
 from verify_rates.theory._typeset.text import Block, Display, Environment, Paragraph, Verbatim
 
 DISTANCE = "||x_0 - x*||^2"  # what D is, unless a statement says otherwise
+BOUND_WIDTH = 78  # signs of a theorem's inequality that fit one row
+INDENT = 12  # signs that a row of a broken inequality leaves free
 SLOPES = r", for (sub)gradients at $x^\star$ that add up to $0$"
 CHECKED = (
     "Each of the following is a combination of the assumptions' inequalities and of squares, which was checked in "
@@ -106,7 +109,7 @@ def theorem(
         (f"$D = {start}$ at $t = 0${SLOPES * bool(setting.statement.is_sum)}",) if start else _start_defined(setting)
     )
     claim = Paragraph("Let ", *defined, f"{condition}. Then for all ${rounds}$,")
-    inequality = Display([rf"{left_side(setting)} \le {right}."])
+    inequality = _inequality(left_side(setting), right)
     unit = "steps" if setting.statement.steps_per_round == 1 else "rounds"
     enough = [Paragraph(rf"With the best step size, {complexity} {unit} reach any accuracy $\epsilon > 0$.")]
     blocks = [
@@ -118,6 +121,15 @@ def theorem(
         *enough * bool(complexity),
     ]
     return Environment(kind, blocks)
+
+
+def _inequality(left: str, right: str) -> Display:
+    """One row, or several if that would overrun the margin.  TeX cannot break a bracket that it sizes by itself."""
+    whole = rf"{left} \le {right}."
+    if printed_width(whole) <= BOUND_WIDTH or r"\left" in right:
+        return Display([whole])
+    first, *others = broken([f"{right}."], BOUND_WIDTH - printed_width(left) - INDENT)
+    return Display([rf"{left} &\le {first}", *(rf"&\qquad {row}" for row in others)])
 
 
 def _residual(setting: Setting) -> list[Block]:

@@ -64,7 +64,7 @@ def equation(left: str, terms: Sequence[str], relation: str = "=") -> list[str]:
 
 def printed_width(formula: str) -> float:
     """The same more closely, for formulas with many fractions and indices."""
-    text = formula.replace(NORM, "||").replace(r"\!", "").replace(r"\textstyle", "")
+    text = formula.replace(NORM, "||").replace(r"\_", "x").replace(r"\!", "").replace(r"\textstyle", "")
     text = re.sub(r"[_^](\{[^{}]*\}|\\[A-Za-z]+|.)", lambda index: "x" * math.ceil(SMALL * width(index[1])), text)
     text = re.sub(r"\\(?:bar|hat|tilde|overline|widehat)", "", text)
     fraction = r"\\t?frac\{([^{}]*)\}\{([^{}]*)\}"

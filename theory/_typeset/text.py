@@ -14,6 +14,7 @@ PREAMBLE = r"""\documentclass{article}
 \usepackage[margin=2.2cm]{geometry}
 \usepackage{amsmath,amssymb,amsthm}
 \allowdisplaybreaks
+\emergencystretch=3em
 \newtheorem{theorem}{Theorem}
 \newtheorem{conjecture}{Conjecture}
 """

@@ -36,7 +36,8 @@ from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check._checker.theorems import scaled
 from verify_rates.proofs_check.checker import Refused, _keys, _list, _need
 
-FIELDS = ("limits", "bound", "relations", "arguments", "updates", "virtual", "named", "functions", "lines", "sum")
+OF_THE_ROUND = ("relations", "arguments", "updates", "virtual", "virtual step")
+FIELDS = ("limits", "bound", *OF_THE_ROUND, "named", "functions", "lines", "sum")
 WIDER = ("about", "problem", "parameters", "steps", "coins", "summed")
 OF_A_MEAN = ("progress", "descent", "start")
 OF_THE_LAST = (
@@ -98,6 +99,15 @@ def check_lemmas(certificate: dict) -> Accepted:
     return said._replace(parameters=(*parameters, step_size), hyper=hyper, assumptions=[*said.assumptions, *whole])
 
 
+def raising_lines(certificate: dict) -> set[tuple[int, int]]:
+    """The lines of accepted lemmas that are larger than their moves make them, by lemma and line from 1."""
+    data, fields = certificate[LEMMAS], subject_of_lemmas(certificate)
+    step = Step(fields, Letters(_parameters(fields), data["limits"]), data["relations"])
+    proof = _Proof(step, scaled(fields).subject, data)
+    proof.check()
+    return {line for line, gain in proof.gains.items() if not proof.read.is_at_least_zero(times(-1, gain))}
+
+
 class _Proof:
     def __init__(self, step: Step, subject: Subject, data: dict) -> None:
         self.step = step
@@ -107,6 +117,7 @@ class _Proof:
         self.number = step.letters.of
         self.facts = Facts(self.read)
         self.bound = _keys(data["bound"], NO_BOUND, "the bound of the lemmas")
+        self.gains: dict[tuple[int, int], Sum] = {}  # of each line over what its move gives
 
     def check(self) -> None:
         self._define()
@@ -141,6 +152,9 @@ class _Proof:
             _need(vector(written) == read[name], f"the call {name} reads another vector")
         updates = [list(map(vector, _list(state, "a state"))) for state in _list(self.data["updates"], "updates")]
         _need(updates == [state for _, state in step.outcomes], "the method makes another step")
+        virtual = cast(Vector, self.read.virtual)
+        is_its_step = vector(self.data["virtual step"]) == less(step.after(virtual), virtual)
+        _need(is_its_step, "the virtual sequence makes another step")
 
     def _lemma(self, number: int, lemma: object) -> Sum:
         """Its last line less its left side."""
@@ -150,7 +164,7 @@ class _Proof:
             try:
                 move, uses, written = _list(line, "a line", 3)
                 after = self.read.sum(written)
-                gain = after + times(-1, before + self.facts.of_move(move, uses))
+                gain = self.gains[number, count] = after + times(-1, before + self.facts.of_move(move, uses))
                 _need(self.read.is_at_least_zero(gain), f"it does not follow by the move {move!r}")
             except Refused as why:
                 raise Refused(f"lemma {number}, line {count}: {why}") from None

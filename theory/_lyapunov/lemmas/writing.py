@@ -245,6 +245,7 @@ def written(draft: Draft) -> Data:
         "arguments": writer.arguments(),
         "updates": [list(map(vectors.plain, state)) for _, state in step.outcomes],
         "virtual": vectors.virtual,
+        "virtual step": vectors.plain(-draft.lemmas.move),
         "named": [writer.term(term, by_name=False) for term in writer.named],
         "functions": list(map(writer.sum, draft.functions)),
         "lines": writer.lines,

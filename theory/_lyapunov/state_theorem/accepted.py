@@ -14,7 +14,7 @@ from verify_rates.proofs_check._checker.check import accepted, accepted_lemmas, 
 from verify_rates.proofs_check._checker.clauses import CLAUSES, PARTS
 from verify_rates.proofs_check._checker.decreasing import Decreasing
 from verify_rates.proofs_check._checker.formats import LEMMAS
-from verify_rates.proofs_check._checker.lemmas.theorem import WIDER, subject_of_lemmas
+from verify_rates.proofs_check._checker.lemmas.theorem import WIDER, raising_lines, subject_of_lemmas
 from verify_rates.proofs_check._checker.sentence import Accepted
 from verify_rates.proofs_check._checker.steps.assumed import Assumed
 from verify_rates.proofs_check._checker.steps.every_h import EveryH
@@ -41,6 +41,7 @@ __all__ = [
     "conjectured",
     "evaluate",
     "names_in",
+    "raising_lines",
     "read",
     "seal",
     "stated",

@@ -213,11 +213,17 @@ class Wording:
     def counts(self) -> list[str]:
         """The letters that are whole numbers, beside the number of workers."""
         size = self._region.size
-        return [name for name in self.parameters if name in (*COUNTS, size)]
+        return [name for name in self.parameters if name in (*self._whole_hypers, size)]
+
+    @property
+    def _whole_hypers(self) -> list[str]:
+        """Without a delay, a method may call any number tau."""
+        is_late = not self.said.problem.keys().isdisjoint(("tau", "stale"))
+        return [name for name in COUNTS if name in self.parameters and (name != "tau" or is_late)]
 
     def whole_numbers(self) -> Iterator[str]:
         """The sentences that say so."""
-        yield from (f"{name} is a whole number" for name in COUNTS if name in self.parameters)
+        yield from (f"{name} is a whole number" for name in self._whole_hypers)
         if (size := self._region.size) is None:
             return
         whole = f"{size} and the number n of workers are whole numbers"

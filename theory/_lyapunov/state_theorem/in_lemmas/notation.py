@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import Any
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.latex import PER_WORKER, _of_worker, field_symbol
+from verify_rates.solvers._traced.latex import PER_WORKER, _of_worker, field_symbol, parameter_symbol
 from verify_rates.theory._lyapunov.lemmas.round import AVERAGE, DELAYED, IN_FLIGHT, PARTIAL_SUM, model_of
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import MINUS, Formulas, Summand
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import TheoremOfLemmas
@@ -18,7 +19,6 @@ Written = Sequence[Any]  # a vector, a sum, an item or a term of the certificate
 SPARE_LETTERS = ("xi", "psi", "chi", "phi", "nu", "kappa", "pi", "theta")
 CAPITALS = ("Gamma", "Xi", "Psi", "Phi", "Theta", "Lambda")
 LOCAL_GRADIENT = ["gradient", [["1", ["local point"]]]]
-FUNCTIONS = ("V", "Y")
 NOISE, ERROR, SAMPLE = "noise", "error", "sample"
 OF_WORDS = {"grad": NOISE, "compress": ERROR, "compress_shared": ERROR, "sample": SAMPLE, "same_sample": SAMPLE}
 NEXT = "^{+}"
@@ -35,7 +35,15 @@ def product(first: str, second: str) -> str:
 
 
 class Notation:
-    """``draws`` has the letter of what each call adds, and ``matrices`` that of each mixing matrix."""
+    """The letters of a proof.  None is one that the method has for a field or a hyper-parameter.
+
+    Attributes
+    ----------
+    draws, matrices : the letter of what each call adds, and that of each mixing matrix.
+    samples : for each call that samples, the primes that tell its sample from the others.
+    ago, earlier : the indices of a sum over earlier rounds, and of one over earlier local steps.
+    functions, named : the letters of the two Lyapunov functions, and that of the terms with a name.
+    """
 
     def __init__(self, theorem: TheoremOfLemmas) -> None:
         self.theorem = theorem
@@ -45,28 +53,55 @@ class Notation:
         self.letters = list(map(field_symbol, theorem.fields))
         self.model = self.letters[model_of(self.subject)]
         self.is_summed = "summed" in self.subject
-        self._taken = {*theorem.fields, *theorem.question.hyper._fields}
+        self.has_virtual = [c for c, _ in self.lemmas["virtual"]] != ["1"]  # or else it is one vector of the state
+        self._taken = {*self.letters, *map(parameter_symbol, theorem.question.hyper._fields)}
+        self.ago = r"\iota" if "h" in self._taken else "h"
+        self.earlier = r"\ell" if "l" in self._taken else "l"
+        self.functions = ("V", r"\Upsilon" if "Y" in self._taken else "Y")
+        self.named = r"\mathcal U" if any(re.fullmatch(r"{U_{\d+}}", one) for one in self._taken) else "U"
         self.of_kinds = {kind: self._spare_letter() for kind in (NOISE, ERROR, SAMPLE)}
         self.draws: dict[str, str] = {}
         for name in (name for name in self.lemmas["arguments"] if name != "local point"):
             if kind := OF_WORDS.get(self.call(name)[0]):
                 primes = sum(letter.rstrip("'") == self.of_kinds[kind] for letter in self.draws.values())
                 self.draws[name] = self.of_kinds[kind] + "'" * primes
+        self.samples: dict[str, str] = {}
+        count = 0
+        for name in self.calls_of(SAMPLE):
+            count += self.call(name)[0] == "sample"
+            self.samples[name] = "'" * (count - 1)
         self.matrices: dict[str, str] = {}
         local: list[Written] = [LOCAL_GRADIENT, *[["drawn", "0.0"]] * ("0.0" in self.draws)] * self.is_summed
         self.averages = [(item, self._spare_letter(CAPITALS)) for item in local]
 
     def _spare_letter(self, names: Sequence[str] = SPARE_LETTERS) -> str:
-        name = next((name for name in names if name not in self._taken), None)
-        if name is None:
+        letter = next((f"\\{name}" for name in names if f"\\{name}" not in self._taken), None)
+        if letter is None:
             raise Unsupported("the method leaves no letters for its proof")
-        self._taken.add(name)
-        return f"\\{name}"
+        self._taken.add(letter)
+        return letter
 
     def call(self, name: str) -> Written:
         """A call of the scripts, by its name."""
         step, number = map(int, name.split("."))
         return list(self.subject["steps"][step]["calls"][number])
+
+    def calls_of(self, kind: str) -> list[str]:
+        """The names of those that draw noise, an error or a sample, in their order."""
+        names = (name for name in self.draws if OF_WORDS[self.call(name)[0]] == kind)
+        return sorted(names, key=lambda name: list(map(int, name.split("."))))
+
+    def _is_on_downlink(self, name: str) -> bool:
+        return bool(self.call(name)[0] == "compress_shared" and "downlink" in self.subject["problem"])
+
+    def compressor(self, name: str) -> str:
+        """The one that this call uses."""
+        return r"\mathcal C" + r"_{\mathrm{down}}" * self._is_on_downlink(name)
+
+    def is_unbiased(self, name: str) -> bool:
+        """Whether that compressor is."""
+        problem = self.subject["problem"]
+        return (problem["downlink"] if self._is_on_downlink(name) else problem).get("omega") is not None
 
     # --- vectors -----------------------------------------------------------------------------------------------------
 
@@ -91,7 +126,7 @@ class Notation:
         bare = letter.rstrip("'")
         primes = letter.removeprefix(bare)
         if self.is_shared([["1", item]]):
-            return letter + time
+            return "0" if side == "deviation" else letter + time
         is_local = kind == "drawn" and self.is_summed and name == "0.0"
         if side == "mean":
             return rf"\bar{{{bare}}}{primes}" + f"_{index}" * is_local + time
@@ -125,16 +160,16 @@ class Notation:
         return forms[side] if letter else ""
 
     def _mapped(self, name: str, vector: Written, time: str, index: str) -> str:
-        inner = self.vector(vector, time, {AVERAGE: "j", PARTIAL_SUM: "l"}.get(name, index))
+        inner = self.vector(vector, time, {AVERAGE: "j", PARTIAL_SUM: self.earlier}.get(name, index))
         enclosed = inner if len(vector) == 1 and vector[0][0] == "1" else f"({inner})"
         if name == AVERAGE and (short := self._averaged(vector)):
             return short
         if name == AVERAGE:
             return rf"\tfrac1H {{\textstyle\sum_j}} {enclosed}"
         if name == PARTIAL_SUM:
-            return rf"{{\textstyle\sum_{{l<{index}}}}} {enclosed}"
+            return rf"{{\textstyle\sum_{{{self.earlier}<{index}}}}} {enclosed}"
         if name == IN_FLIGHT:
-            return rf"{{\textstyle\sum_{{h=1}}^{{\tau}}}} ({inner})^{{[h]}}"
+            return rf"{{\textstyle\sum_{{{self.ago}=1}}^{{\tau}}}} ({inner})^{{[{self.ago}]}}"
         if name == DELAYED:
             return rf"({inner})^{{[\tau]}}"
         return self.matrices.setdefault(name, "W" + "'" * len(self.matrices)) + f" {enclosed}"
@@ -149,7 +184,9 @@ class Notation:
             case ["mean" | "deviation" as own, [["1", ["field" | "drawn" | "gradient", _] as inner]]]:
                 return self.item(inner, time, index, own)
             case ["virtual"]:
-                return rf"\tilde{{{self.model}}}{time}"
+                return (
+                    rf"\tilde{{{self.model}}}{time}" if self.has_virtual else self.vector(self.lemmas["virtual"], time)
+                )
             case ["local point"]:
                 return f"{self.model}_{{i,{index}}}"
             case ["start"]:
@@ -192,12 +229,13 @@ class Notation:
             case ["constant", name]:
                 return factor(name).latex()
             case ["past", vector]:
-                weights = r"{\textstyle\sum_{h=1}^{\tau}} \bigl(1 - \tfrac1{2\tau}\bigr)^{h-1}"
-                return f"{weights} {norm(f'({self.vector(vector)})^{{[h]}}')}"
+                h = self.ago
+                weights = rf"{{\textstyle\sum_{{{h}=1}}^{{\tau}}}} \bigl(1 - \tfrac1{{2\tau}}\bigr)^{{{h}-1}}"
+                return f"{weights} {norm(f'({self.vector(vector)})^{{[{h}]}}')}"
             case ["named", number]:
-                return f"U_{{{number + 1}}}{time}"
+                return f"{self.named}_{{{number + 1}}}{time}"
             case ["function", number]:
-                return FUNCTIONS[number] + time
+                return self.functions[number] + time
             case ["next" | "first" as when, inner]:
                 return self.term(inner, NEXT if when == "next" else "^{0}")
         raise Unsupported("a proof is not printed with this term; check-certificate states its theorem")

@@ -6,17 +6,17 @@ formula of it is read from the lemmas that the checker has accepted.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
+from fractions import Fraction
 
 from verify_rates.solvers._traced.latex import PER_WORKER
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import Summand
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.moves import NAMES, Legend
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.notation import (
-    ERROR,
-    FUNCTIONS,
     NEXT,
     NOISE,
-    OF_WORDS,
+    SAMPLE,
     Notation,
     Written,
     norm,
@@ -41,8 +41,10 @@ from verify_rates.theory._typeset.text import (
 
 LINE_WIDTH = 64  # signs in a row, beside the name of its move
 DISPLAY_WIDTH = 80
+GAP = 6  # signs between two equations of a row
 SHORT_LEFT_SIDE = 8  # a longer one has a row of its own
 FIRST_OFFSET = r"x^0 - x^\star"
+RAISES = r"$\uparrow$"
 ORDINALS = ("first", "second", "third", "fourth", "fifth", "sixth")
 
 
@@ -74,12 +76,15 @@ def _remark(theorem: TheoremOfLemmas) -> Iterator[Block]:
     assert isinstance(first, Wording)
     values = {**first.problem, **first.hyper}
     given = [f"${in_latex(name)} = {first.written(values[name], latex=True)}$" for name in theorem.freed]
-    conditions = listed([*given, f"${first.conditions(latex=True)[-1]}$", rf"$k \ge {first.bound.first_in_latex}$"])
+    *ranges, step_size = first.conditions(latex=True)
+    given += [f"${one}$" for one in ranges if one not in theorem.conditions(latex=True)]
+    conditions = listed([*given, f"${step_size}$", rf"$k \ge {first.bound.first_in_latex}$"])
     known = {one.latex for one in theorem.statement.assumptions}
     more = [one.latex for one in first.statement.assumptions if one.latex not in known and not one.is_in_words]
     yield Heading(
         "Remark.",
-        "The certificate of this page also holds a proof that semidefinite programming has found. ",
+        "This page comes with a certificate, which is a file that verify-rates checks in exact arithmetic. ",
+        "The certificate also holds a second proof, which semidefinite programming has found. ",
         *(f"It assumes that {assumption}. " for assumption in more),
         f"For {conditions}, it bounds the same quantity by",
     )
@@ -98,7 +103,7 @@ def _side_by_side(equations: Sequence[tuple[str, Sequence[str]]]) -> Display:
     for left, terms in equations:
         text = f"{left} = {total(terms)},"
         is_short = printed_width(text) <= DISPLAY_WIDTH
-        if may_join and printed_width(rows[-1] + text) + 6 <= DISPLAY_WIDTH:
+        if may_join and printed_width(rows[-1] + text) + GAP * (1 + rows[-1].count(r"\qquad")) <= DISPLAY_WIDTH:
             rows[-1] += rf" \qquad {text}"
         else:
             rows += [f"&{text}"] if is_short else equation(left, [*terms[:-1], f"{terms[-1]},"])
@@ -111,6 +116,7 @@ class _Proof:
         self.theorem = theorem
         self.notation = Notation(theorem)
         self.lemmas = theorem.lemmas
+        self.raising = theorem.raising_lines()
         self.latex = self.notation.formulas.latex
         self.unit = theorem.unit.removesuffix("s")
 
@@ -119,8 +125,9 @@ class _Proof:
         yield from self._round()
         yield from self._definitions()
         yield Paragraph(
-            "Each line below follows from the one before by the move that it names. It may also raise a coefficient, "
-            "and so drop a negative square. In this list of the moves, $u$, $v$, $y$ and $z$ stand for any vectors."
+            "Each line below follows from the one before by the move that it names. "
+            f"One with {RAISES} also raises a coefficient, or drops a negative term. "
+            "In this list of the moves, $u$, $v$, $y$ and $z$ are placeholders, and not the method's own vectors."
         )
         yield Items(list(Legend(self.notation).paragraphs()))
         for number, (left, *lines) in enumerate(self.lemmas["lines"], 1):
@@ -139,32 +146,56 @@ class _Proof:
             rf"$F(y) = \mathbb E f(y) - {least}$. These expectations are over all draws since the start."
         ]
         if notation.is_summed:
-            sentences.append("The index $j$ counts the local steps from $0$; a vector may depend on it.")
+            sentences.append("In this proof, $j$ counts the local steps from $0$; a vector may depend on it.")
         if "tau" in self.theorem.said.problem:
-            sentences.append(rf"And $v^{{[h]}}$ is the vector $v$ of $h$ {self.unit}s before, or $0$ before the start.")
+            h = notation.ago
+            sentences.append(f"And $v^{{[{h}]}}$ is $v$ of ${h}$ {self.unit}s before, or $0$ before the start.")
         return Paragraph(" ".join(sentences))
 
     # --- the round in this notation -----------------------------------------------------------------------------------
 
+    def _gradient(self, name: str) -> str:
+        """Which one this call takes.  The calls of a coin's later outcome, or of a last step, are counted anew."""
+        notation = self.notation
+        if notation.is_summed and name == "0.0":
+            return "the stochastic gradient of local step $j$"
+        step = int(name.partition(".")[0])
+        noises, where = notation.calls_of(NOISE), ""
+        if notation.is_summed:
+            noises, where = noises[1:], " after the local steps"
+        elif "coins" in notation.subject:
+            calls = notation.subject["steps"][step]["calls"]
+            noises = [f"{step}.{k}" for k, call in enumerate(calls) if call[0] == "grad"]
+            where = f" in case {step + 1} below" * bool(step)
+        count = noises.index(name)
+        if count >= len(ORDINALS):
+            return f"stochastic gradient number {count + 1}{where}"
+        return f"the {f'{ORDINALS[count]} ' * (len(noises) > 1)}stochastic gradient{where}"
+
+    def _sample(self, name: str, argument: str) -> str:
+        """A sample is introduced by its first call."""
+        word, _, probability = self.notation.call(name)
+        primes = self.notation.samples[name]
+        joins, share = rf"\mathbf 1{primes}_i", rf"\varpi{primes}"
+        text = rf"${self.notation.item(['drawn', name])} = ({joins} - {share}) \bigl({argument}\bigr)$"
+        if word != "sample":
+            return text
+        sampled = "in a new, independent sample" if primes else "sampled"
+        return (
+            f"{text}, where ${joins}$ is $1$ if worker $i$ is {sampled} and else $0$, "
+            f"and ${share} = {self.latex(probability)}$ is its probability"
+        )
+
     def _draws(self) -> Iterator[str]:
-        notation, arguments = self.notation, self.lemmas["arguments"]
-        noises = [name for name in notation.draws if OF_WORDS[notation.call(name)[0]] == NOISE]
+        notation = self.notation
         for name in notation.draws:
-            word, _, *details = notation.call(name)
-            letter, argument = notation.item(["drawn", name]), notation.vector(arguments[name])
-            if name in noises:
-                which = "stochastic" if len(noises) == 1 else f"{ORDINALS[min(noises.index(name), 5)]} stochastic"
-                where = " of local step $j$" * (notation.is_summed and name == "0.0")
-                yield f"${letter}$ be the noise of the {which} gradient{where}"
-            elif OF_WORDS[word] == ERROR:
-                of_server = word == "compress_shared" and "downlink" in self.theorem.said.problem
-                compressor = r"\mathcal C" + r"_{\mathrm{down}}" * of_server
-                yield f"${letter}$ be the output of ${compressor}$ less its input ${argument}$"
+            letter, argument = notation.item(["drawn", name]), notation.vector(self.lemmas["arguments"][name])
+            if name in notation.calls_of(NOISE):
+                yield f"${letter}$ be the noise of {self._gradient(name)}"
+            elif name in notation.calls_of(SAMPLE):
+                yield self._sample(name, argument)
             else:
-                yield (
-                    rf"${letter} = (\mathbf 1_i - \varpi) \bigl({argument}\bigr)$, where $\mathbf 1_i$ is $1$ if "
-                    rf"worker $i$ is sampled and else $0$, and $\varpi = {self.latex(details[0])}$ is its probability"
-                )
+                yield f"${letter}$ be the output of ${notation.compressor(name)}$ less its input ${argument}$"
 
     def _relations(self) -> Iterator[str]:
         notation = self.notation
@@ -188,6 +219,8 @@ class _Proof:
         queues = [f"${notation.item(['field', k])}$" for k, kind in enumerate(notation.kinds) if kind.is_queue]
         if queues:
             sentences.append(f"Let {listed(queues)} be the sum{'s' * (len(queues) > 1)} of the messages in flight.")
+        if notation.matrices:
+            sentences.append("We write $W v_i$ for $(W v)_i$.")
         if len(notation.matrices) > 1:
             sentences.append(
                 f"{listed([f'${one}$' for one in notation.matrices.values()])} are the matrices of its calls."
@@ -196,43 +229,58 @@ class _Proof:
             sentences.append(f"Every {self.unit} begins with {listed(relations)}, by induction from the start.")
         yield NewParagraph(" ".join(sentences))
         coins = notation.subject.get("coins")
-        for p, equations in zip(coins or [""], updates, strict=True):
-            yield Paragraph(
-                f"With the probability ${self.latex(p)}$, the {self.unit} is" if p else f"The {self.unit} is then"
-            )
+        for number, (p, equations) in enumerate(zip(coins or [""], updates, strict=True), 1):
+            case = p and f"In case {number}, with the probability ${self.latex(p)}$, the {self.unit} is"
+            yield Paragraph(case or f"The {self.unit} is then")
             yield _side_by_side([(left, terms or ["0"]) for left, terms in equations])
 
     def _definitions(self) -> Iterator[Block]:
         notation, lemmas = self.notation, self.lemmas
         equations = []
-        if len(lemmas["virtual"]) > 1:
+        if notation.has_virtual:
             virtual = notation.item(["virtual"])
             equations.append((virtual, notation.summands(lemmas["virtual"])))
         equations += [(notation.term(["named", k]), [notation.term(term)]) for k, term in enumerate(lemmas["named"])]
-        functions = [(name, own) for name, own in zip(FUNCTIONS, lemmas["functions"], strict=True) if own]
+        functions = [(name, own) for name, own in zip(notation.functions, lemmas["functions"], strict=True) if own]
         equations += [(name, list(notation.terms(own))) for name, own in functions]
-        virtual = "the virtual sequence, " * (len(lemmas["virtual"]) > 1)
+        virtual = "the virtual sequence, " * notation.has_virtual
         terms = "the terms, " * bool(lemmas["named"])
         named = f"{virtual}{terms}".removesuffix(", ")
         yield Paragraph(f"Define {named}{' and ' * bool(named)}the Lyapunov function{'s' * (len(functions) > 1)}:")
         yield _side_by_side(equations)
+        if notation.has_virtual:
+            after = notation.vector([["1", ["virtual"]], *lemmas["virtual step"]])
+            yield Paragraph(f"So ${notation.item(['virtual'], NEXT)} = {after}$.")
 
     # --- the lemmas ---------------------------------------------------------------------------------------------------
 
+    def _weight(self, use: Written) -> str:
+        """That of one use of Young's inequality.  More than two summands have none."""
+        _, fact, *arguments = use
+        if fact == "young_product":
+            return self.latex(arguments[2])
+        if len(arguments) > 2:
+            return ""
+        a, _, c = arguments[0]
+        if a != "1":  # a summand with a coefficient comes only from an even split
+            return "1"
+        if re.fullmatch(r"[\d/]+", c):
+            return self.latex(str(Fraction(c) - 1))
+        return self.latex(c.removeprefix("1 + ") if c.startswith("1 + ") else f"{c} - 1")
+
     def _name(self, move: str, uses: Written) -> str:
-        name = NAMES.get(move, move)
-        weights = {use[2][2].removeprefix("1 + ") for use in uses if use[1] == "young" and use[2][2].startswith("1 + ")}
-        weights |= {use[4] for use in uses if use[1] == "young_product"}
-        if move == "Young" and len(weights) == 1:
-            return rf"Young, $\vartheta = {self.latex(*weights)}$"
-        return name
+        """A line that uses Young's inequality several times lists all its weights."""
+        weights = list(dict.fromkeys(filter(None, map(self._weight, uses)))) if move == "Young" else []
+        if weights in ([], ["1"]):
+            return NAMES.get(move, move)
+        return rf"Young, $\vartheta = {', '.join(weights)}$"
 
     def _title(self, left: Written, lines: Written) -> str:
         if lines[0][0] == "lemmas":
             weights = [(use[2] + 1, self.latex(use[0])) for use in lines[0][1]]
             weighted = [f"Lemma {number}" + f" times ${weight}$" * (weight != "1") for number, weight in weights]
             has_bounds = any(self.lemmas["lines"][number - 1][0][0][1][0] == "named" for number, _ in weights)
-            of_bounds = " That on the drift is added as its right side less its left one." * has_bounds
+            of_bounds = " The lemma on the drift, $a \\le b$, enters as $0 \\le b - a$." * has_bounds
             return f"The descent of ${self.notation.term(left[1][1])}$, from {' plus '.join(weighted)}.{of_bounds}"
         match left[0][1]:
             case ["next", ["named", _] as term]:
@@ -255,10 +303,11 @@ class _Proof:
         if printed_width(front) > SHORT_LEFT_SIDE:
             rows, front = [f"&{row}" for row in broken(list(notation.terms(left)), LINE_WIDTH)], ""
         reasons = [""] * len(rows)
-        for move, uses, terms in lines:
+        for count, (move, uses, terms) in enumerate(lines, 1):
             first, *others = broken(list(notation.terms(terms)), LINE_WIDTH)
             rows += [rf"{front} &\le {first}", *(rf"&\qquad {row}" for row in others)]
-            reasons += [self._name(move, uses), *[""] * len(others)]
+            mark = f" {RAISES}" * ((number, count) in self.raising)
+            reasons += [self._name(move, uses) + mark, *[""] * len(others)]
             front = ""
         yield Justified(rows, reasons)
         needs = (use for move, uses, _ in lines if move == "step size" for use in uses)
@@ -302,13 +351,14 @@ class _Proof:
         ]
         function, at_start = "V", "V^0"
         if data["second descent"]:
-            function, at_start = "(V + Y)", "V^0 + Y^0"
+            _, Y = self.notation.functions
+            function, at_start = f"(V + {Y})", f"V^0 + {Y}^0"
             rate, second_cost = self.latex(data["rate"]), self._multiples(data["second cost"])
             sentences += [
                 rf"Let $\rho' = {rate}$, so that $\rho \le \rho' \le 1$, and $B' = {second_cost}$.",
                 f"The sum of {descent} and {self._cited('second descent')} is",
-                r"$V^+ + Y^+ \le (1 - \rho')(V + Y) + (\rho' - \rho) V + B + B'$.",
-                r"By induction again, $V + Y \le (1 - \rho)^k (V^0 + Y^0) + B/\rho + B'/\rho'$.",
+                rf"$V^+ + {Y}^+ \le (1 - \rho'){function} + (\rho' - \rho) V + B + B'$.",
+                rf"By induction again, $V + {Y} \le (1 - \rho)^k ({at_start}) + B/\rho + B'/\rho'$.",
             ]
         above = [times(self.latex(data["times"]), function), *[self._multiples(data["slack"])] * bool(data["slack"])]
         source = f"By {self._cited('measure')}, the" if data["measure"] else "The"

@@ -16,7 +16,14 @@ from verify_rates.theory._lyapunov.lemmas.letters import COMPLEMENTS, letters_of
 from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas
 from verify_rates.theory._lyapunov.lemmas.writing import bound_of, written
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._lyapunov.state_theorem.accepted import LEMMAS, Data, Refused, checked_lemmas, seal
+from verify_rates.theory._lyapunov.state_theorem.accepted import (
+    LEMMAS,
+    Data,
+    Refused,
+    checked_lemmas,
+    raising_lines,
+    seal,
+)
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound, in_order
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import Formulas
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.orders import Orders, Shortfall
@@ -87,6 +94,11 @@ class TheoremOfLemmas(Wording):
         """The field that the checker has accepted."""
         assert self.certificate is not None
         return dict(self.certificate[LEMMAS])
+
+    def raising_lines(self) -> set[tuple[int, int]]:
+        """Those that raise a coefficient beside their move, by lemma and line from 1."""
+        assert self.certificate is not None
+        return raising_lines(self.certificate)
 
     @cached_property
     def proved_bound(self) -> LetterBound:
