@@ -247,11 +247,21 @@ def next_to_the_minimiser(x0):
     return {"N": 8, "n": 3, "d": 1, "L": 1, "gamma": 1, "F0": x0**2 / 2, "problem": VALLEYS | problem | {"x0": [x0]}}
 
 
-@pytest.mark.parametrize(("factor", "verdict"), [(2, Verdict.CONSISTENT), (1.5, Verdict.REFUTED)])
-def test_the_rounding_of_gradients_that_cancel_refutes_nothing(factor, verdict):
-    theorem = claim(f"{factor}*F0/(gamma*N)", SMOOTH, measure="grad_norm", take="mean")
+def test_the_rounding_of_gradients_that_cancel_refutes_nothing():
+    theorem = claim("2*F0/(gamma*N)", SMOOTH, take="mean")
     for x0 in np.outer([1, -1], np.geomspace(3e-12, 1e-9, 4)).flat:
-        assert outcome(check_small(theorem, next_to_the_minimiser(float(x0)))) is verdict
+        assert outcome(check_small(theorem, next_to_the_minimiser(float(x0)))) is Verdict.CONSISTENT
+    damaged = replace(theorem, bound="1.9*F0/(gamma*N)")
+    assert outcome(check_small(damaged, next_to_the_minimiser(1e-9))) is Verdict.REFUTED
+
+
+@pytest.mark.parametrize("x0", [1e-6, -1e-6])
+def test_the_floor_that_rounding_leaves_refutes_no_linear_rate(x0):
+    """The gradients' mean at the minimiser is about 1e-15, and not 0."""
+    theorem = claim("(1 - gamma*mu)**N*R2", vr.Setting("smooth_strongly_convex", per_worker=True), measure="distance")
+    point = next_to_the_minimiser(x0) | {"N": 200, "gamma": 0.5, "mu": 1, "R2": x0**2}
+    assert outcome(check_small(theorem, point)) is Verdict.CONSISTENT
+    assert outcome(check_small(replace(theorem, bound="(1 - gamma*mu)**(3*N)*R2"), point | {"N": 4})) is Verdict.REFUTED
 
 
 def test_a_start_that_is_lost_in_rounding_is_no_problem():

@@ -35,9 +35,7 @@ from verify_rates.checks._base.trust import Broken
 from verify_rates.checks._base.verdicts import LEVEL, Check, Verdict, outcome
 from verify_rates.checks._by_runs.parabolas import LOOKS
 from verify_rates.checks._by_runs.small.check import (
-    CANCELLED,
     MOST_TRIALS,
-    NEGLIGIBLE,
     case_at,
     check_small,
     has_graphs,
@@ -242,7 +240,7 @@ class Scout:
     def _judged(self, crowd: Crowd, measured: Measured, trials: int) -> dict[int, Estimate]:
         """The estimate of a random run lies a standard error below the mean, so that no climb rests on chance."""
         is_signed = self.claim.measure not in MEASURES
-        lowered = measured.values - (CANCELLED if is_signed else NEGLIGIBLE) * measured.largest
+        lowered = measured.values - measured.rounding(is_signed)
         samples = lowered.reshape(len(lowered), -1, trials)
         means = samples.mean(axis=2)
         errors = np.nan_to_num(samples.std(axis=2)) / math.sqrt(trials)

@@ -162,15 +162,14 @@ class Small:
 
     @property
     def blur(self) -> ndarray:
-        """The share of the start by which rounding can move the minimiser, (d, problems).
+        """The largest share of an entry of the start by which rounding can move the minimiser.
 
-        Near the minimiser, the workers' gradients cancel in their mean, but their rounding errors do not.
+        Near the minimiser, the workers' gradients cancel in their mean, and so may their noise in a difference.
+        Their rounding errors do not.
         """
-        error = ROUNDING * (abs(self.apart) + abs(self.tilt))
-        pull = np.maximum(
-            self.functions.mean_curvatures[MIDDLE] * abs(self.x0), abs(self.functions.mean_gradient(self.x0))
-        )
-        return np.divide(error, pull, out=np.zeros(pull.shape), where=pull > 0)
+        error = ROUNDING * (abs(self.apart) + abs(self.tilt) + self.longest_noise)
+        pull = self.functions.mean_curvatures[MIDDLE] * abs(self.x0)
+        return np.divide(error, pull, out=np.zeros(pull.shape), where=pull > 0).max(axis=0)
 
     def ages_in(self, round_number: int, tau: int) -> ndarray:
         """Of the workers' stale models, (n, problems)."""
@@ -196,7 +195,7 @@ class Small:
             yield "a further term must be convex", (term.curvature >= 0) & (term.corner >= 0)
             yield "a set must contain 0", (term.low <= 0) & (term.high >= 0)
         yield "the start must have a finite value", np.isfinite(self.gap(self.x0))
-        yield "the start must not be lost in the rounding of the gradients", self.blur.max(axis=0) <= MOST_BLUR
+        yield "the start must not be lost in the rounding of the gradients", self.blur <= MOST_BLUR
         yield "weights must be positive", (self.heavier > 0) & np.isfinite(self.heavier)
         yield "the noise must have a variance", (self.sigma2 >= 0) & (self.skew > 0) & (self.skew < 1)
         yield "a mixing matrix has no negative entry", (self.mixing <= 1) & (self.mixing * (self.n - 1) >= -1)

@@ -2,8 +2,9 @@
 
 A small problem has a few unequal workers with piecewise quadratic functions.  A witness is the plain data of such a
 problem and of the parameters.  ``case_at`` rebuilds the run from it, and tests every assumption of the claim.
-``check_small`` runs it twice, once from a nudged start, and keeps the lesser error, so that rounding cannot refute a
-claim.  A sample refutes only through an e-value, which needs a measure that is never negative.
+``check_small`` runs it twice, once from a nudged start, and keeps the lesser error.  It also takes off what rounding
+may have added, so that rounding cannot refute a claim.  A sample refutes only through an e-value, which needs a measure
+that is never negative.
 """
 
 from __future__ import annotations
@@ -42,8 +43,6 @@ from verify_rates.theory.claims import Claim, Point, letters_in
 CHECK = "small problem"  # the kind of its check
 MOST_STEPS, MOST_TRIALS = 2**15, 2**12
 NUDGE = 1 - 1e-12  # a value counts only if a run from such a multiple of the start reaches it too
-NEGLIGIBLE = 1e-20  # a share of the largest number that a measure has used; rounding leaves about 1e-32 of a square
-CANCELLED = 1e-11  # the same for a measure whose summands may cancel
 UNSURE = "the constant of the claim's own assumption is an estimate, since it is no sum of squared norms and gaps"
 CONFINED = "; a sample cannot show that all runs stay where the gradients are bounded"
 
@@ -119,11 +118,8 @@ def is_never_negative(case: Case) -> bool:
 
 
 def _twice(job: Job, run: Callable[[Job, np.random.Generator, bool], Measured], seed: int) -> Measured:
-    """The lesser of two runs with the same draws.  The second shows whether rounding has decided the first.
-
-    It starts nearer to the minimiser, by more than the rounding of the gradients can make up for.
-    """
-    nudged = replace(job, problem=replace(job.problem, x0=(NUDGE - job.problem.blur) * job.problem.x0))
+    """The lesser of two runs with the same draws.  The second shows whether rounding has decided the first."""
+    nudged = replace(job, problem=replace(job.problem, x0=NUDGE * job.problem.x0))
     first, second = (run(one, np.random.default_rng([seed, 1]), one is nudged) for one in (job, nudged))
     return first._replace(values=np.minimum(first.values, second.values), drew=first.drew or second.drew)
 
@@ -147,7 +143,7 @@ def check_small(claim: Claim, where: Point, *, seed: int = 0, trials: int = 1) -
     if trials > 1 and not measured.drew:
         measured = _measured(case, seed, 1)
     is_signed = not is_never_negative(case)
-    values = lowered(measured.values, (CANCELLED if is_signed else NEGLIGIBLE) * measured.largest)
+    values = lowered(measured.values, measured.rounding(is_signed))
     best = values[np.argmin(values.mean(axis=1))]
     if not np.isfinite(values).all():
         raise NotApplicable(

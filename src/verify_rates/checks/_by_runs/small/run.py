@@ -25,6 +25,8 @@ from verify_rates.theory.claims import Claim, letters_in
 Schedule = Callable[[int], Number]
 
 RESTING_STEPS, AT_REST = 32, 1e-13  # a state has come to rest if it changes by less than this share in twice so many
+NEGLIGIBLE = 1e-20  # a share of the largest number that a measure has used; rounding leaves about 1e-32 of a square
+CANCELLED = 1e-11  # the same for a measure whose summands may cancel
 
 
 class Measured(NamedTuple):
@@ -34,15 +36,21 @@ class Measured(NamedTuple):
     ----------
     values : one row, or one for each step if the best step counts.  They are NaN if the run left its radius.
     largest : the largest number that the measure has used, also at the start.
+    blur : of the problems.
     paths, single_calls : as the world counts them.
     """
 
     values: ndarray
     V0: ndarray
     largest: ndarray
+    blur: ndarray
     drew: bool
     paths: int
     single_calls: int
+
+    def rounding(self, is_signed: bool) -> ndarray:
+        """The most that rounding has added to the values.  A square changes by twice the share of its root."""
+        return ((CANCELLED if is_signed else NEGLIGIBLE) + 2 * self.blur) * self.largest
 
 
 @dataclass(frozen=True)
@@ -89,8 +97,9 @@ class Job:
         values = np.full((max(len(run.values) for run in runs), len(runs)), math.inf)
         for k, run in enumerate(runs):
             values[: len(run.values), k] = run.values[:, 0]
-        _, starts, largest, drew, paths, calls = zip(*runs, strict=True)
-        return Measured(values, np.concatenate(starts), np.concatenate(largest), any(drew), sum(paths), sum(calls))
+        _, starts, largest, _, drew, paths, calls = zip(*runs, strict=True)
+        V0, blur = np.concatenate(starts), self.problem.blur
+        return Measured(values, V0, np.concatenate(largest), blur, any(drew), sum(paths), sum(calls))
 
 
 class _Run:
@@ -151,7 +160,8 @@ class _Run:
         values = self._taken(read)
         stays = world.reach.reshape(problem.d, -1).max(axis=0) <= problem.radius
         largest = np.broadcast_to(world.largest, world.problem.d)[: problem.count]
-        return Measured(np.where(stays, values, math.nan), V0, largest, world.drew, world.paths, world.single_calls)
+        values = np.where(stays, values, math.nan)
+        return Measured(values, V0, largest, problem.blur, world.drew, world.paths, world.single_calls)
 
     def _taken(self, read: Callable[[ArrayState, NamedTuple], ndarray]) -> ndarray:
         take, ends = self.job.claim.take, self.ends
