@@ -11,6 +11,7 @@ import numpy as np
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.account import Account, listed, of_clients
+from verify_rates.problems._data.categories import HAS_VALUE
 from verify_rates.problems._data.formats import as_labels, as_numbers, is_table
 from verify_rates.problems._data.tables import Samples
 from verify_rates.solvers._data_paths import natural_order
@@ -54,6 +55,8 @@ def joined(parts: Mapping[str, Samples]) -> Samples:
     """The samples of all parts.  A part is one client, unless it names its clients itself."""
     for source in (source for source, part in parts.items() if not len(part.y)):
         raise UsageError(f"{source} has no samples; leave it out.")
+    indicators = sorted({name for part in parts.values() for name in part.indicators})
+    parts = {source: _with_all(indicators, part) for source, part in parts.items()}
     first_source, first = next(iter(parts.items()))
     rows = [_aligned(source, part, first_source, first) for source, part in parts.items()]
     A = sparse.vstack(list(map(sparse.csr_array, rows)), "csr") if any(map(sparse.issparse, rows)) else np.vstack(rows)
@@ -77,6 +80,16 @@ def joined(parts: Mapping[str, Samples]) -> Samples:
     return first._replace(
         A=A, y=np.concatenate(y), classes=tuple(classes), clients=np.concatenate(clients), account=account
     )
+
+
+def _with_all(indicators: Sequence[str], part: Samples) -> Samples:
+    """With a column of zeros for each word that only other parts have in one of its columns of categories."""
+    own = {name.partition(HAS_VALUE)[0] for name in part.indicators}
+    lacking = [name for name in indicators if name not in part.indicators and name.partition(HAS_VALUE)[0] in own]
+    if not lacking:
+        return part
+    A = np.hstack([part.A, np.zeros((len(part.y), len(lacking)))])
+    return part._replace(A=A, columns=(*part.columns, *lacking), account=part.account._replace(features=A.shape[1]))
 
 
 def _aligned(source: str, part: Samples, first_source: str, first: Samples) -> np.ndarray:

@@ -22,6 +22,7 @@ from verify_rates._support.limits import require_memory
 from verify_rates._support.textfiles import decode
 from verify_rates.errors import UsageError, found
 from verify_rates.problems._data.account import DROPPED, Account, account_of
+from verify_rates.problems._data.categories import categories_of
 from verify_rates.problems._data.files import NO_PICKLES, ZIP
 from verify_rates.problems._data.table_columns import (
     CLIENT_NAME,
@@ -205,18 +206,24 @@ def _of_parts(source: str, parts: Sequence[_Part], chosen: Chosen) -> Samples:
         raise UsageError(f"the arrays of {source} need one row for each sample, but {lengths}.")
     if not len(arrays[0]) or not roles.features:
         raise UsageError(f"{source} has no {'samples' if roles.features else 'features'}.")
-    blocks = [as_numbers(f"{names[j]!r} of {source}", arrays[j], _way_out(parts[j])) for j in roles.features]
-    A = np.hstack(blocks)
+    texts = [j for j in roles.features if parts[j].kind == "column" and arrays[j].dtype.kind in "OU"]
+    in_words = {j: one for j in texts if (one := categories_of(names[j], arrays[j].tolist(), chosen.client))}
+    numeric = [j for j in roles.features if j not in in_words]
+    blocks = [as_numbers(f"{names[j]!r} of {source}", arrays[j], _way_out(parts[j])) for j in numeric]
+    indicators = tuple(name for one in in_words.values() for name in one.names)
+    A = np.hstack([*blocks, *(one.block for one in in_words.values())])
     y, classes = as_labels(source, arrays[roles.label])
-    features = tuple(names[j] for j in roles.features) if A.shape[1] == len(roles.features) else ()
+    features = (*(names[j] for j in numeric), *indicators) if A.shape[1] == len(numeric) + len(indicators) else ()
     distinct = [j for j in roles.row_names if not names[j] or len(set(map(str, arrays[j]))) == len(y)]
     account = account_of_columns(list(map(str, parts)), roles, distinct)
-    single = [(names[j], block) for j, block in zip(roles.features, blocks, strict=True) if block.shape[1] == 1]
+    single = [(names[j], block) for j, block in zip(numeric, blocks, strict=True) if block.shape[1] == 1]
     account = account.warning(
         *(doubt for name, block in single for doubt in doubts_about([name], block, chosen.client))
     )
-    account = account._replace(rows=len(arrays[0]), features=sum(block.shape[1] for block in blocks))
+    account = account.warning(*(one.warning for one in in_words.values()))
+    account = account._replace(rows=len(arrays[0]), features=sum(block.shape[1] for block in blocks) + len(indicators))
     samples = Samples(A, y, classes, "arrays, features as they are", names[roles.label], features, account=account)
+    samples = samples._replace(indicators=indicators if features else ())
     if roles.client is None:
         return samples
     clients = _without_gaps(f"the client in {source}", arrays[roles.client])

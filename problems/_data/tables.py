@@ -1,4 +1,4 @@
-"""Samples from a table: one row a sample, one column the label, and numbers in all others."""
+"""Samples from a table: one row a sample, one column the label, and numbers or categories in all others."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ import numpy as np
 from verify_rates._support.textfiles import Row, Text
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.account import Account, account_of_lines
+from verify_rates.problems._data.categories import categories_of
 from verify_rates.problems._data.table_columns import (
     LABEL_NAMES,
     Column,
@@ -46,6 +47,7 @@ class Samples(NamedTuple):
     clients: np.ndarray | None = None  # (N,) the name of each sample's client
     client_column: str = ""
     account: Account = Account()
+    indicators: tuple[str, ...] = ()  # those columns that stand for one word of a column of categories
 
 
 def separator_of(text: str) -> str | None:
@@ -122,6 +124,8 @@ def samples_in(
     ids = frozenset(() if holder is None else (cells[holder] for _, cells in rows))
     rows = [(line, ["" if j in no_numbers else cell for j, cell in enumerate(cells)]) for line, cells in rows]
     mark = _decimal_mark(file, rows, separator)
+    in_words = {j: one for j in features if (one := categories_of(names[j], [cells[j] for _, cells in rows], client))}
+    features = [j for j in features if j not in in_words]
     A = np.array([[_number(file, line, names[j], cells[j], mark) for j in features] for line, cells in rows])
     A = A.reshape(len(rows), len(features))
     how = f"a table whose label is {names[target]!r}, features as they are"
@@ -131,6 +135,9 @@ def samples_in(
         account = account.warning(f"rows of {os.path.basename(file.path)} with a missing value are left out ({count})")
     if rows:
         account = account.warning(*doubts_about([names[j] for j in features], A, client))
+    account = account.warning(*(one.warning for one in in_words.values()))
+    indicators = tuple(name for one in in_words.values() for name in one.names)
+    A = np.hstack([A, *(one.block for one in in_words.values())])
     labels = [cells[target] for _, cells in rows]
     if any(_is_number(cell) or not cell for cell in labels):
         y = np.array([_number(file, line, names[target], cells[target], mark, False) for line, cells in rows])
@@ -143,10 +150,11 @@ def samples_in(
         classes=tuple(map(str, classes)),
         how=how,
         label=names[target],
-        columns=tuple(names[j] for j in features),
+        columns=(*(names[j] for j in features), *indicators),
         clients=clients,
         client_column="" if holder is None else names[holder],
-        account=account._replace(rows=len(rows), features=len(features), ids=ids),
+        account=account._replace(rows=len(rows), features=A.shape[1], ids=ids),
+        indicators=indicators,
     )
 
 

@@ -158,6 +158,32 @@ def test_a_folder_that_can_be_read_in_two_ways_is_refused(beside, says):
         logistic(sites(beside))
 
 
+HOUSING = FRAME.assign(housing=np.array(["rent", "own", "mortgage"])[THREE])
+
+
+@pytest.mark.parametrize("form", [lambda frame: frame, saved], ids=["DataFrame", "text"])
+def test_a_column_of_categories_gives_a_feature_for_each(form):
+    read = get_data(form(HOUSING))
+    assert read.columns == ("a", "b", "housing = mortgage", "housing = own", "housing = rent")
+    assert np.array_equal(read.A, np.hstack([FRAME[["a", "b"]], np.eye(3)[2 - THREE]]))
+    (warning,) = read.account.warnings
+    assert warning.startswith("'housing' is read as categories") and "client=housing" in warning
+
+
+def test_files_may_lack_a_category():
+    parts = [HOUSING[HOUSING.housing != word] for word in ("mortgage", "own")]
+    read = get_data([saved(part, f"site_{k}.csv") for k, part in enumerate(parts)])
+    for word in ("mortgage", "own", "rent"):
+        assert np.array_equal(read.A[:, read.columns.index(f"housing = {word}")], pd.concat(parts).housing == word)
+
+
+@pytest.mark.parametrize("cells", [[f"note {k}" for k in range(ROWS)], ["5 kg", "7 kg"] * 30, ["low", "2"] * 30])
+def test_free_text_and_numbers_with_words_are_no_categories(cells):
+    for data in (frame := FRAME.assign(note=cells), saved(frame)):
+        with pytest.raises(vr.UsageError, match="note"):
+            get_data(data)
+
+
 def test_a_column_of_words_is_refused_with_the_way_out():
     for data in (frame := FRAME.assign(note="so", client=THREE), saved(frame)):
         with pytest.raises(vr.UsageError, match="drop=note"):
