@@ -95,7 +95,7 @@ def test_a_wrong_prediction_is_marked_and_does_not_move_the_measurement(monkeypa
     result = runs("gd", seed=2)
     assert first_point(result).prediction_failed and not right.prediction_failed
     assert first_point(result).tuned == pytest.approx(right.tuned, rel=0.4)
-    assert "The prediction failed in 1 case" in long_text(result)
+    assert "1 prediction failed, marked !" in long_text(result)
     assert "prediction failed" in [text.get_text() for text in result.plot(bands=True).legends[0].get_texts()]
 
 

@@ -65,6 +65,10 @@ def stored():
         ({"A": [10], "B": [5]}, "B is fastest, by 2.0 times."),
         ({"A": [10, 30], "B": [5, 10]}, "B is fastest in both cases, by 2.0 to 3.0 times."),
         ({"A": [10, 5], "B": [5, 5], "C": [8, 9]}, "B is fastest in 1 of 2 cases, by 1.6 times. The other is a tie."),
+        (
+            {"A": [5, 50, 5], "B": [10, 5, 5], "C": [8, 5, 5]},
+            "A is fastest in 1 of 3 cases, by 1.6 times. The other 2 are ties. In 1 of these, A is behind, by 10 times",
+        ),
         ({"A": [1, 9, 9], "B": [4, 3, 3]}, "B is fastest in 2 of 3 cases, by 3.0 times. A is fastest in 1, by 4.0"),
         ({"A": [10], "B": [10.5], "C": [20]}, "A and B tie for first place."),
         ({"A": [10], "B": [10], "C": [10]}, "All 3 methods tie for first place."),
@@ -82,6 +86,13 @@ def test_distant_times_with_wide_intervals_are_no_tie():
     text = said(comparison(study("A", [10], spread=3), study("B", [38], spread=3)))
     assert text.startswith("First place is undecided between A and B.")
     assert "10? B 38?" in text and not re.search(r"\btie", text)
+
+
+def test_a_first_place_as_plain_sgd_is_named():
+    local = study("B", [5, 10, 50])
+    local.points[:] = [replace(point, unpaid="the best H is 1, which is plain SGD") for point in local.points]
+    assert "has made plain SGD: B in 1 case." in said(comparison(study("A", [10, 10, 10]), local))
+    assert "plain SGD" not in said(comparison(study("A", [1, 10, 10]), local))
 
 
 def test_the_table_marks_the_first_place():

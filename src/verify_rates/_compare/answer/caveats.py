@@ -2,11 +2,12 @@
 
 A *race* is all methods on one problem, a *study* is one method in it, and a *sweep* is the result over one range of
 networks.  ``caveats`` returns sentences on warnings and missing times, on the *split* (how the samples were dealt to
-the workers), on a lead that momentum alone may explain, and on tuning that ended at the edge of its range.
+the workers), on a lead that plain SGD or momentum alone may explain, and on tuning that ended at the edge of its range.
 """
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 
 from verify_rates._compare.answer.asynchrony import on_asynchrony, without_theory
@@ -34,7 +35,7 @@ def caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
     studies = [study for sweep in sweeps for study in sweep.studies]
     sentences[:0] = [f"{sentence}." for sentence in (*on_asynchrony(studies), *without_theory(studies))]
     if len(races[0].studies) > 1:
-        sentences += [*_on_momentum(races), *_on_ranges(races)]
+        sentences += [*_on_plain_leaders(races), *_on_momentum(races), *_on_ranges(races)]
     return sentences
 
 
@@ -69,6 +70,18 @@ def _on_the_split(race: Race, races: Sequence[Race]) -> Iterator[str]:
 def has_fair_baseline(studies: Sequence[Study]) -> bool:
     """Whether SGD with momentum is there to show what momentum gains alone."""
     return any(study.method.partition("(")[0] == "sgd_momentum" for study in studies)
+
+
+def _on_plain_leaders(races: Sequence[Race]) -> Iterator[str]:
+    """A method may come first, and another be behind, only because tuning has turned its idea off."""
+    counts: Counter[str] = Counter()
+    for race in races:
+        for points in race.cases:
+            if len(first := fastest(points)) < len(points):
+                counts.update(race.studies[k].title for k in first if points[k].unpaid.endswith("plain SGD"))
+    if counts:
+        where = in_a_row([f"{title} in {count} case{'s' * (count > 1)}" for title, count in counts.items()])
+        yield f"First place goes to a method that tuning has made plain SGD: {where}."
 
 
 def _on_momentum(races: Sequence[Race]) -> Iterator[str]:

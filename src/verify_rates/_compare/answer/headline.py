@@ -86,6 +86,20 @@ def _finishes(titles: Sequence[str], cases: Sequence[Sequence[Point]], is_measur
             who = in_a_row(names) if len(names) < len(titles) or len(names) == 2 else f"All {len(names)} methods"
             yield f"{who} {'tie' if is_measured else 'are predicted to tie'} for first place{where}."
     yield from _on_the_rest([finish for finish in counts.elements() if finish not in named])
+    if named[0].is_won:
+        (winner,) = named[0].first
+        yield from _where_behind(titles[winner], winner, [points for points in cases if Finish.of(points) not in named])
+
+
+def _where_behind(title: str, winner: int, rest: Sequence[Sequence[Point]]) -> Iterator[str]:
+    """The most frequent winner may be far behind where the others tie."""
+    lost = [(points, first) for points in rest if (first := fastest(points)) and winner not in first]
+    lags = [points[winner].tuned / min(points[place].tuned for place in first) for points, first in lost]
+    if not (lags := [lag for lag in lags if not math.isnan(lag)]):
+        return
+    where = "There" if len(lags) == len(rest) else f"In {len(lags)} of these"
+    by = f", by {span(lags, factor)} times" if all(map(math.isfinite, lags)) else ""
+    yield f"{where}, {title} is behind{by}."
 
 
 def _lead(points: Sequence[Point], winner: int) -> float:

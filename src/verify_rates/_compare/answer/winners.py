@@ -183,8 +183,9 @@ def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
         yield f"It picks the fastest method, or one that ties with it, on {right} of {counted(len(known), 'network')}."
     if failed := sum(point.prediction_failed for point in points):
         yield (
-            f"The prediction failed in {counted(failed, 'case')}, marked ! below: "
-            "runs at the model's own choice differ from it by more than 1.5 times, or tuned runs are twice as fast."
+            f"{counted(failed, 'prediction')} failed, marked ! below: "
+            "runs at the model's own choice differ from the prediction by more than 1.5 times, "
+            "or tuned runs are twice as fast."
         )
 
 
