@@ -3,6 +3,7 @@
 import json
 from pathlib import Path
 
+import numpy as np
 import pytest
 from click.testing import CliRunner
 
@@ -15,6 +16,21 @@ from verify_rates.theory._choose.utilisation import utilisation
 REGIONS = Path(__file__).parents[1] / "data" / "networks" / "cloud_regions.csv"
 MODEL = ["--size", "7B:bf16", "--compute", "2.5s"]
 LINK = ["--latency", "80ms", "--bandwidth", "2Gbit/s"]
+
+
+def test_the_thinnest_link_and_a_better_ring_are_named():
+    def scope(bandwidth):
+        network = Network(2.5, np.full((4, 4), 0.01), bandwidth, "7B:bf16", 4)
+        return utilisation(network, [1], places="ABCD").scope
+
+    bandwidth = np.full((4, 4), 8e9)
+    assert scope(bandwidth).endswith("directly between all pairs.")
+    bandwidth[0, 2] = bandwidth[2, 0] = 2e9  # the ring A, B, C, D does not use it
+    assert scope(bandwidth).endswith("The thinnest link is A to C (2 Gbit/s).")
+    bandwidth[1, 2] = bandwidth[2, 1] = 5e8
+    assert scope(bandwidth).endswith(
+        "B to C (500 Mbit/s). The order A, B, D, C would raise the ring's least bandwidth from 500 Mbit/s to 2 Gbit/s."
+    )
 
 
 def shares(latency, bandwidth, **more):

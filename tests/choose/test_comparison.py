@@ -254,6 +254,14 @@ def test_the_plot_marks_the_answer_in_every_panel(noisy):
     assert len(figure.legends[0].get_texts()) <= 6
 
 
+def test_the_plot_opens_with_the_advice_of_the_text(noisy):
+    figure, advice = noisy.plot(), noisy.utilisation.advice
+    first, second, *_ = figure.get_suptitle().splitlines()
+    assert first[2:] == str(noisy).splitlines()[0] and "On convex problems" in second
+    (ring,) = (line for line in figure.axes[0].lines if line.get_gid() == "advice")
+    assert tuple(ring.get_xydata()[0]) == (advice.batches, 100 * advice.share)
+
+
 @pytest.mark.parametrize(("method", "H", "steps"), [("gd", 1, 1197), ("local_sgd", 2, 1302), ("local_sgd", 4, 1500)])
 def test_the_short_search_comes_near_the_tuned_rate(method, H, steps):
     """The steps are those of ``rate(..., target=0.01)``."""

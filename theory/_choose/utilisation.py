@@ -12,6 +12,9 @@ import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cache, partial
+from itertools import pairwise, permutations
+
+import numpy as np
 
 from verify_rates._support.screen import Table, paragraphs, wrapped
 from verify_rates.theory._choose.advice import Advice, Way, mildest
@@ -20,12 +23,16 @@ from verify_rates.theory._choose.pace import TWICE_ROUNDED, Network
 from verify_rates.theory._choose.rows import AVERAGING, ROUNDED, Compression, _diloco
 from verify_rates.theory._letters import units
 from verify_rates.theory._symbolic.assumptions.sentences import listed
+from verify_rates.theory._timeline.exchange import table
 
 HALF = 16  # bits; a model with longer numbers is also timed with these
 MOSTLY = 0.9
 ALL_THE_TIME = 1 - 1e-9  # up to rounding
 MOST_COLUMNS = 5  # of shares, in the short answer
 MAX_LENGTH = 10**9  # of a round; a search for the least one ends there
+RING = "ring"
+MOST_REORDERED = 8  # places; all their rings are tried
+WORTH_REORDERING = 1.25  # gain in the least bandwidth of the ring
 
 Carried = tuple[Network, Compression]  # a message, as its time is computed
 
@@ -167,11 +174,46 @@ def _advice(messages: Mapping[str, Carried], exchanges: Sequence[Exchange], leas
 def _scope(network: Network, places: Sequence[str]) -> str:
     size = units.with_prefix(units.model_bytes(network.size), "B")
     where = f"in {listed(list(places))}" if places else f"on {network.n} workers"
-    rounded = f"; 8 and 4 bits go by {TWICE_ROUNDED}" * (network.collective != TWICE_ROUNDED)
     return (
         f"This holds for any {size} model with {duration(network.compute)} a batch {where}, "
-        f"if compressing takes no time. The collective is {network.collective}{rounded}."
+        f"if compressing takes no time. {' '.join([_how_averaged(network), *_thin_links(network, places)])}"
     )
+
+
+def _how_averaged(network: Network) -> str:
+    if network.collective == TWICE_ROUNDED:
+        return "Averages go directly between all pairs."
+    way = "go round a ring" if network.collective == RING else f"use the collective {network.collective}"
+    return f"Averages {way}, but in 8 or 4 bits directly between all pairs."
+
+
+def _thin_links(network: Network, places: Sequence[str]) -> Iterator[str]:
+    """The link with the least bandwidth, and an order of the places whose ring avoids the thin ones."""
+    bandwidth = table(network.bandwidth, "bandwidth", units.bits_per_second)
+    if len(places) < 3 or not isinstance(bandwidth, np.ndarray):
+        return
+    links = {pair: float(bandwidth[pair]) for pair in permutations(range(len(places)), 2)}
+    thinnest = min(links, key=links.__getitem__)
+    if links[thinnest] == max(links.values()):
+        return
+    start, end = (places[k] for k in thinnest)
+    yield f"The thinnest link is {start} to {end} ({_rate(links[thinnest])})."
+    if network.collective != RING or len(places) > MOST_REORDERED:
+        return
+
+    def least(ring: Sequence[int]) -> float:
+        return min(links[pair] for pair in pairwise([*ring, ring[0]]))
+
+    rings = [(0, *others) for others in permutations(range(1, len(places)))]
+    given, best = rings[0], max(rings, key=least)
+    if least(best) >= WORTH_REORDERING * least(given):
+        order = ", ".join(places[k] for k in best)
+        gain = f"from {_rate(least(given))} to {_rate(least(best))}"
+        yield f"The order {order} would raise the ring's least bandwidth {gain}."
+
+
+def _rate(bandwidth: float) -> str:
+    return units.with_prefix(float(f"{bandwidth:.3g}"), "bit/s")
 
 
 def _seconds(network: Network, compression: Compression, overlaps: bool, H: int) -> float:

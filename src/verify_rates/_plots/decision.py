@@ -14,30 +14,38 @@ from matplotlib.lines import Line2D
 from verify_rates._plots.canvas import new_figure, save
 from verify_rates._support.plain import no_formula
 from verify_rates.theory._choose.options import Decision, Option
-from verify_rates.theory._choose.utilisation import Utilisation
+from verify_rates.theory._choose.utilisation import Utilisation, _in_words
 
 MAX_NAMED = 5  # kinds in the legend; the others are grey
 MARKERS = "os^vD"
 GREY = "0.75"
 SHOWN_RANGE = 8  # times the least time; slower rows would squeeze the good ones
-TITLE_WIDTH = 90  # characters that fit above the panels
+TITLE_WIDTH = 100  # characters that fit above the panels
 MARGIN = 1.15  # above and below the times
 MULTIPLES = (1, 1.2, 1.5, 2, 3, 4, 6, 8)  # the ticks
 TICKS_APART = 2  # the least ratio of two labelled values of H
+WIDE_TICKS_APART, WIDE_FROM = 3, 100  # the same for two values with three digits
 MESSAGE_COLOURS = ("0.1", "#8c510a", "#01665e", "#762a83", "#c51b7d")
 
 Seconds = Callable[[Option], float | None]
 
 
 def decision_figure(decision: Decision, path: str | Path | None = None) -> Figure:
-    """The share of computing, guarantees and runs against H.  In each panel a star marks the answer."""
+    """The share of computing, guarantees and runs against H.
+
+    A ring marks the advice for the network, and in each panel a star marks the answer for convex problems.
+    """
     named = _leading_kinds(decision)
     figure = new_figure(10, 4.2)
     panels = figure.subplots(1, 3 if decision.utilisation else 2)
+    title = [f"\N{BLACK STAR} On convex problems, use {decision._headline.removeprefix('Use ')}"]
     if decision.utilisation:
         batches = decision.answer.H * decision.answer.B
         _shares(panels[0], decision.utilisation, decision._message, batches)
         _star(panels[0], batches, 100 * decision._computing(decision.answer))
+        if advice := decision.utilisation.advice:
+            panels[0].plot(advice.batches, 100 * advice.share, "ko", markersize=14, fillstyle="none", gid="advice")
+            title.insert(0, f"\N{WHITE CIRCLE} {next(_in_words(advice))}")
         if decision.answer.B > 1:
             panels[0].set_xlabel("batches in a round, H B")
     _panel(panels[-2], decision, named, lambda option: option.guarantee, "Guarantee")
@@ -45,7 +53,7 @@ def decision_figure(decision: Decision, path: str | Path | None = None) -> Figur
     handles = [Line2D([], [], color=f"C{k}", marker=MARKERS[k], label=no_formula(kind)) for k, kind in enumerate(named)]
     handles.append(Line2D([], [], color=GREY, marker=".", label="other methods"))
     figure.legend(handles=handles, loc="outside lower right", ncols=3, fontsize=9, frameon=False)
-    figure.suptitle(no_formula(textwrap.fill(f"\N{BLACK STAR} {decision._headline}", TITLE_WIDTH)), fontsize=11)
+    figure.suptitle(no_formula("\n".join(textwrap.fill(line, TITLE_WIDTH) for line in title)), fontsize=11)
     save(figure, path, decision.inputs)
     return figure
 
@@ -83,11 +91,15 @@ def _over_lengths(axes: Axes, lengths: Sequence[int]) -> None:
     """A length gets a tick unless it lies close to an earlier one of the list."""
     ticks: list[int] = []
     for H in lengths:
-        if all(max(H, other) >= TICKS_APART * min(H, other) for other in ticks):
+        if all(_are_apart(*sorted((H, other))) for other in ticks):
             ticks.append(H)
     axes.set(xscale="log", xlabel="local steps H")
     axes.set_xticks(ticks, [str(H) for H in ticks])
     axes.set_xticks([], minor=True)
+
+
+def _are_apart(low: int, high: int) -> bool:
+    return high >= low * (WIDE_TICKS_APART if low >= WIDE_FROM else TICKS_APART)
 
 
 def _panel(axes: Axes, decision: Decision, named: Sequence[str], seconds: Seconds, title: str) -> None:
