@@ -32,7 +32,10 @@ def test_bits_are_counted_as_the_axis_says(bits, label):
 
 def test_the_line_of_the_target_has_a_label():
     frame = frame_of(rounds=3)
-    (label,) = figures.fig_methods(frame, figures.style()).axes[0].texts
+    figure = figures.fig_methods(frame, figures.style())
+    (label,) = figure.axes[-1].texts
+    box = label.get_window_extent()
+    assert figure.axes[-1].bbox.x1 <= box.x0 < box.x1 <= figure.bbox.x1  # beside all curves, and on the page
     assert (label.get_text(), label.xy[1]) == ("target", frame.parameters["target_gap"])
 
 

@@ -84,7 +84,7 @@ def _panels(row: Sequence[Axes], traces: Sequence[Trace], bits: str) -> None:
         axes.axhline(traces[0].target, color=house.GREY, linewidth=0.6, zorder=1)
         axes.set_xlabel(label)
         house._scale_x(axes, "log" if is_wide else "linear")
-    house._label_level(row[0], traces[0].target, "target", side="left")
+    house._label_target(row[-1], traces[0].target)
 
 
 def _top(trace: Trace) -> float:

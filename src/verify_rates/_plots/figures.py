@@ -141,6 +141,20 @@ def label_ends(axes: Axes, ends: Sequence[tuple[float, float, str, str]]) -> Non
         note.xy = (1.015, place)
 
 
+def _label_target(last_panel: Axes, height: float) -> None:
+    """In the right margin, where no curve and no axis can cross it."""
+    last_panel.annotate(
+        "target",
+        (1, height),
+        xycoords=("axes fraction", "data"),
+        xytext=(2, 0),
+        textcoords="offset points",
+        color="#777777",
+        fontsize=mpl.rcParams["legend.fontsize"],
+        va="center",
+    )
+
+
 def _label_level(axes: Axes, height: float, text: str, side: str) -> None:
     """Write under a grey horizontal line what it marks."""
     axes.annotate(
@@ -339,7 +353,7 @@ def fig_methods(frame: Frame, settings: Mapping[str, object]) -> Figure:
                 axes.set_xlim(*ends)
             _scale_x(axes, scale)
         if "target_gap" in p:
-            _label_level(figure.axes[0], p["target_gap"], "target", side="left")
+            _label_target(figure.axes[-1], p["target_gap"])
         figure.axes[0].set_ylabel(p.get("error", r"$f(x)-f^\star$"))
         labels = [entry["label"] for entry in p["methods"]]
         figure.legend(figure.axes[0].lines[: len(labels)], labels, loc="outside upper center", ncols=4)
