@@ -212,8 +212,19 @@ class RateFormula:
         notes += self._about_graph
         return [f"{note[0].upper()}{note[1:]}." for note in notes]
 
-    def _short(self, lines: int = ROOM) -> str:
-        return on_one_screen(self.stated, self._warnings, lines) if self.stated else in_columns(str(self))
+    def _beside_the_page(self, warnings: list[str]) -> list[str]:
+        """The warnings, without a failure or a remedy for the parameters that the page's own theorem covers."""
+        if not self.certificate or isinstance(self._in_lemmas, str) or not (freed := self._in_lemmas[0].freed):
+            return warnings
+        names = listed(freed)
+        failure, remedy = f"Proved only for the given {names}:", f"For {names}, try "
+        instead = f"This bound is for the given {names}. The page proves another one for a range of values."
+        return [instead if note.startswith(failure) else note for note in warnings if not note.startswith(remedy)]
+
+    def _short(self, lines: int = ROOM, has_page: bool = False) -> str:
+        if not self.stated:
+            return in_columns(str(self))
+        return on_one_screen(self.stated, self._beside_the_page(self._warnings) if has_page else self._warnings, lines)
 
     def __str__(self) -> str:
         if self.stated is None:

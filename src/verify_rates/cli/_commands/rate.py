@@ -137,7 +137,8 @@ def _print_theorem(formula: theorems.RateFormula, answer: Rate, seconds: InSecon
             click.echo(f"\n{seconds}", err=paper.as_json)
         return
     time = f"\n{in_columns(str(seconds))}" if seconds else ""
-    print_short(formula._short(ROOM - time.count("\n")) + time, *_on_the_proof(bool(formula.certificate), paper))
+    theorem = formula._short(ROOM - time.count("\n"), has_page=bool(paper.path or paper.proof))
+    print_short(theorem + time, *_on_the_proof(bool(formula.certificate), paper))
 
 
 def _print_factor(text: str, answer: Rate, paper: PaperOptions) -> None:
