@@ -32,7 +32,9 @@ __all__ = ["Case", "assert_holds", "cases", "for_all", "problems"]
 _CLASSES = ("smooth_strongly_convex", "smooth_convex", "smooth")  # each lies within the next
 
 
-def for_all(*strategies: st.SearchStrategy[object]) -> Callable[[Callable[..., None]], Callable[..., None]]:
+def for_all(
+    *strategies: st.SearchStrategy[object], max_examples: int | None = None
+) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """``hypothesis.given`` without its deadline of 0.2 s, which one semidefinite program can pass.
 
     It also goes on if many cases lie outside a claim's conditions, or are slow to draw.  All other settings stay.
@@ -40,6 +42,7 @@ def for_all(*strategies: st.SearchStrategy[object]) -> Callable[[Callable[..., N
     Parameters
     ----------
     strategies : strategies of Hypothesis, one for each argument of the test.
+    max_examples : the number of cases; by default that of Hypothesis, which allows no second ``settings`` on a test.
 
     Returns
     -------
@@ -57,9 +60,9 @@ def for_all(*strategies: st.SearchStrategy[object]) -> Callable[[Callable[..., N
     """
     patient = (hypothesis.HealthCheck.filter_too_much, hypothesis.HealthCheck.too_slow)
     suppressed = [*hypothesis.settings().suppress_health_check, *patient]
-    return lambda test: hypothesis.settings(deadline=None, suppress_health_check=suppressed)(
-        hypothesis.given(*strategies)(test)
-    )
+    count = hypothesis.settings().max_examples if max_examples is None else whole(max_examples, "max_examples")
+    settings = hypothesis.settings(deadline=None, suppress_health_check=suppressed, max_examples=count)
+    return lambda test: settings(hypothesis.given(*strategies)(test))
 
 
 def problems(

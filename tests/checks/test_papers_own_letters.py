@@ -249,8 +249,14 @@ def test_a_sample_of_all_workers_has_the_worst_case_of_no_sample():
 def test_a_bound_that_needs_equal_workers_is_answered_in_three_parts(tmp_path):
     report = vr.check([theorem(setting=NOISY)])
     (result,) = report
-    answer = report.details().splitlines()[1]
-    assert answer.startswith("mine.1: refuted; the left side is ")
+    verdict, answer = report.details().splitlines()[1:3]
+    assert verdict.startswith("mine.1: refuted; the left side is ")
+    assert answer.startswith(
+        "We checked this statement (me): A. For the method, which we call local_sgd, it bounds the mean over the steps "
+        "of the expected squared gradient by 2*F0/(eta*T) + B1*eta, where B1 = L*sigma**2/r, if eta <= 1/L and "
+        "tau == 1. As we read it, it is false: the left side is "
+    )
+    assert "mine.1" not in answer
     assert ". Take two workers" in answer and "draws 1 of them" in answer and "r = 1" in answer
     assert answer.endswith("(zeta2_sup == 0) no counterexample was found: does the source assume that?")
     assert result.replay().reproduced
@@ -271,3 +277,14 @@ def test_a_property_test_begins_with_the_far_corners():
 
     with pytest.raises(AssertionError, match=r"tau = \d\d"):
         holds()
+
+
+def test_a_property_test_can_draw_fewer_cases():
+    drawn = []
+
+    @testing.for_all(hypothesis.strategies.integers(), max_examples=7)
+    def record(number):
+        drawn.append(number)
+
+    record()
+    assert len(drawn) == 7

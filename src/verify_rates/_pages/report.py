@@ -35,7 +35,7 @@ from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks._base.verdicts import shown as point
 from verify_rates.checks._by_runs.parabolas import shorter_runs
 from verify_rates.checks._by_runs.runs import measure_from, problem_of
-from verify_rates.checks.reports._notes import LOGS, answer, headline, is_searched, needs_remark
+from verify_rates.checks.reports._notes import LOGS, answer, for_a_review, headline, is_searched, needs_remark
 from verify_rates.checks.reports._paper_letters import in_paper_letters
 from verify_rates.checks.reports._standing import amounts_to, is_ours, premises_met, verdict_words
 from verify_rates.checks.reports._store import versions
@@ -141,7 +141,9 @@ def _notes(report: Report) -> Iterator[str]:
         yield "The check was interrupted."
     for r in sorted(report.results, key=_rank):
         is_answered = len(report) <= OPEN
-        if is_answered or needs_remark(r):
+        if len(report) == 1 and (paragraph := for_a_review(r)):  # the title has its id and verdict
+            yield paragraph
+        elif is_answered or needs_remark(r):
             found = answer(r) if is_answered else f"{headline(r)}."
             yield f"{r.claim.id}: {verdict_words(r)}{surprise(r)}; {found}"
     yield from replace(report, results=[]).remarks()

@@ -8,15 +8,25 @@ from collections.abc import Iterator, Sequence
 
 from verify_rates.checks._base.meanings import without_start
 from verify_rates.checks._base.verdicts import PART, PASSES, State, Verdict
-from verify_rates.checks.reports._paper_letters import in_paper_letters
+from verify_rates.checks.reports._paper_letters import in_paper_letters, own_letters
 from verify_rates.checks.reports._standing import Standing, amounts_to, is_ours, standing
 from verify_rates.checks.reports._tried import essentials, what_was_tried
 from verify_rates.checks.reports.result import Result
 from verify_rates.solvers.method import methods
+from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.vectors.hints import Hint
+from verify_rates.theory.claims import Claim
 
 MOST_EXPLAINED = 5  # a longer list of claims is left to the JSON report
 LOGS = f"{Hint.ALL_CLAIMS} the log of each search."
+MEASURES = {"grad_norm": "squared gradient", "function_gap": "function gap", "distance": "squared distance"}
+TAKEN = {
+    "last": "the {} after the last step",
+    "best": "the least {}",
+    "mean": "the mean over the steps of the {}",
+    "mean_of_rounds": "the mean over the rounds of the {}",
+    "average_iterate": "the {} at the average iterate",
+}
 
 
 def _ids(results: Sequence[Result]) -> str:
@@ -109,6 +119,32 @@ def answer(result: Result) -> str:
     limits = [*what_was_tried(result, is_searched(result)), result.question]
     first, last = (in_paper_letters(result.claim, " ".join(sentences).strip()) for sentences in (reason, limits))
     return " ".join(filter(None, (first, result.counterexample, last)))
+
+
+def for_a_review(result: Result) -> str:
+    """A refutation of someone's theorem, in a paragraph that needs neither the claim's id nor the line before it.
+
+    It is empty for any other result.
+    """
+    claim = result.claim
+    if standing(result) in (None, Standing.RECALLED) or not is_searched(result) or claim.source.startswith("derived"):
+        return ""
+    sentences = [f"We checked this statement ({claim.source}): {claim.statement.rstrip('.')}.", *_as_read(claim)]
+    return " ".join([*sentences, f"As we read it, it is false: {answer(result)}"])
+
+
+def _as_read(claim: Claim) -> Iterator[str]:
+    """The inequality as it was typed, if it has a usual form."""
+    measure = MEASURES.get(claim.measure) if isinstance(claim.measure, str) else None
+    if not measure or claim.take not in TAKEN or claim.relation != "<=" or claim.steps or claim.exists:
+        return
+    own = own_letters(claim)
+    bound, lets, when = own.typed if own else (claim.bound, claim.lets, claim.when)
+    left = TAKEN[claim.take].format(f"expected {measure}" if claim.setting.noise else measure)
+    conditions = f", if {listed(list(when))}" if when else ""
+    definitions = [f"{name} = {text}" for name, text in lets.items() if name != text]
+    where = f", where {listed(definitions)}" if definitions else ""
+    yield f"For the method, which we call {claim.method}, it bounds {left} by {bound}{where}{conditions}."
 
 
 def decisive(result: Result) -> str:

@@ -331,6 +331,8 @@ def _short_row(result: Result) -> short.Row:
 
 
 def _answer(result: Result) -> str:
+    if paragraph := notes.for_a_review(result):
+        return f"{result.claim.id}: {verdict_words(result)}; {notes.headline(result).rstrip('.')}.\n{paragraph}"
     found = notes.answer(result) if notes.is_searched(result) else notes.finding(result)
     return f"{result.claim.id}: {verdict_words(result)}; {found}"
 
