@@ -43,9 +43,19 @@ def compare(method, hyper, on_tape=True, **options):
     assert difference(expected, found) < AGREE
 
 
+WITH_PROX, WITH_STALE = ("feddyn", "fedprox", "fedsplit"), ("async_sgd", "fedbuff")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", WITH_STALE)
+def test_stale_models_are_not_run_worker_by_worker(name):
+    history = simulate(name, PROBLEM, hyper_of(shipped()[name]), steps=4)
+    assert not history.settings.get("worker_by_worker") and not history.diverged.any()
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    "method", [m for m in shipped().values() if m.name not in ("feddyn", "fedprox", "fedsplit")], ids=lambda m: m.name
+    "method", [m for m in shipped().values() if m.name not in (*WITH_PROX, *WITH_STALE)], ids=lambda m: m.name
 )
 def test_every_method_agrees_with_whole_arrays(method):
     hyper = hyper_of(method) | {name: 2 for name in ("group", "slow") if name in method.hyper._fields}
