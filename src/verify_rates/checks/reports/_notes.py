@@ -139,7 +139,7 @@ def _as_read(claim: Claim) -> Iterator[str]:
     if not measure or claim.take not in TAKEN or claim.relation != "<=" or claim.steps or claim.exists:
         return
     own = own_letters(claim)
-    bound, lets, when = own.typed if own else (claim.bound, claim.lets, claim.when)
+    bound, lets, when = (claim.bound, claim.lets, claim.when) if own is None else own.typed
     left = TAKEN[claim.take].format(f"expected {measure}" if claim.setting.noise else measure)
     conditions = f", if {listed(list(when))}" if when else ""
     definitions = [f"{name} = {text}" for name, text in lets.items() if name != text]
