@@ -42,6 +42,7 @@ from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
 from verify_rates.errors import UsageError
 from verify_rates.theory._letters.of_claims import parse
+from verify_rates.theory._letters.own import asks_for_whole_rounds
 from verify_rates.theory._letters.table import SYMBOLS
 from verify_rates.theory.claims import Claim, Point
 
@@ -65,7 +66,8 @@ def check_order(claim: Claim, seed: int, evidence: Evidence) -> list[Check]:
     if outcome(checks[0]) is Verdict.REFUTED:
         strict = at_its_strictest(claim)
         checks = _searched_order(strict, seed, evidence, furthest=True)
-    reading = f"the conditions were read as {' and '.join(strict.when)} in the search"
+    shown = [text for text in strict.when if not asks_for_whole_rounds(text)]  # rounds are whole anyway
+    reading = f"the conditions were read as {' and '.join(shown)} in the search"
     return [*checks[:-1], checks[-1].with_remark(reading)]
 
 

@@ -29,6 +29,7 @@ from verify_rates.checks._base.arithmetic import (
     tree,
 )
 from verify_rates.checks._base.ignored import letters_of
+from verify_rates.checks._base.loops import loop_counts
 from verify_rates.checks._base.records import Numbers
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._letters.own import ROUNDS, asks_for_whole_rounds, quantifiers_in
@@ -173,6 +174,9 @@ class OrderReading:
             for name in sorted(self.used & HARDNESS.keys()):
                 if name != "n" or "n" in letters_of(self.typed):
                     self._hold(name, ">=" if name in ("delta", "p") else "<=", HARDNESS[name][1])
+            for name in loop_counts(get_method(self.typed.method)):
+                if name not in HARDNESS:
+                    self._hold(name, "<=", HARDNESS["H"][1])
         in_the_bound = letters_behind(self.typed, [self.typed.bound])
         without_n = [text for text in self.own if "N" not in letters_behind(self.typed, [text])]
         for name in OWN_CONSTANTS:

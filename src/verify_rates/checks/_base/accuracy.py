@@ -38,8 +38,9 @@ def accuracy_on(problem: Oracle, measure: str, value: float, unit: float = 1.0) 
     if constants.mu > 0:
         error_of_minimiser += math.sqrt(2 * max(0.0, most_value - least_value) / constants.mu)
         error_of_minimiser += cancelled / constants.mu
+    curvature = constants.L_max if math.isfinite(constants.L_max) else _secant(problem, size)
     accuracies = {
-        "function_gap": most_value - least_value + OF_A_VALUE * max(constants.L_max * size**2, abs(most_value)),
+        "function_gap": most_value - least_value + OF_A_VALUE * max(curvature * size**2, abs(most_value)),
         "grad_norm": _of_square(value, rounding * constants.L_max + cancelled),
         "distance": _of_square(value, error_of_minimiser),
     }
@@ -49,6 +50,22 @@ def accuracy_on(problem: Oracle, measure: str, value: float, unit: float = 1.0) 
     if ":" in measure and not measure.startswith("verify_rates.solvers."):  # a user's or a paper's
         return unit * max(accuracies.values())
     return unit * accuracies.get(measure, accuracies["distance"])
+
+
+def _secant(problem: Oracle, size: float) -> float:
+    """What stands for L in the rounding of values: the steepest slope at this distance from x*, over the distance.
+
+    Without a minimiser it is taken around 0.  It is infinite where the functions have no slope.
+    """
+    x_star = problem.constants.x_star
+    centre = np.zeros(problem.d) if x_star is None else x_star
+    try:
+        with np.errstate(all="ignore"):
+            slopes = [problem.grads(centre + side * size / math.sqrt(problem.d)) for side in (-1, 1)]
+    except (ArithmeticError, ValueError, UsageError):
+        return math.inf
+    steepest = float(np.linalg.norm(slopes, axis=-1).max())
+    return max(steepest / size, 1.0) if math.isfinite(steepest) else math.inf
 
 
 def _of_square(square: float, error: float) -> float:

@@ -22,6 +22,7 @@ from verify_rates.checks._base.allowance import count
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, names_in
 from verify_rates.checks._base.ignored import free_names, letters_in_texts, letters_of
 from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define, hyper_of, sample_of
+from verify_rates.checks._base.loops import turns_of, weight_of
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
 from verify_rates.checks._base.meanings import keep_defaults, without_start
 from verify_rates.checks._base.pieces.assumed import constant_of_parabolas
@@ -259,6 +260,7 @@ def check_parabolas(
     run = run_of(claim, problem, get_method(claim.method).hypers(**hyper), values, needs_start(claim))
     _require_run(claim, run)
     keep_defaults(claim, point, hyper)
+    count(CHECK_SECONDS * (weight_of(run.method, values) - 1))
 
     where = {**point, "problem": {"name": KIND, **problem.to_dict()}}
     parameters = where | {"method": claim.method, "hyper": hyper, "steps": steps}
@@ -321,7 +323,7 @@ def _sampled_until_decided(claim: Claim, run: Run, values: Numbers, blank: Check
         if trials < min(needed, TRIALS[-1]):
             continue
         try:
-            drawn = sample(run, trials, seed, MAX_COST)
+            drawn = sample(run, trials, seed, MAX_COST / turns_of(run.method, values))
         except TooLarge:
             if check is blank:
                 raise
@@ -337,7 +339,7 @@ def _sampled_until_decided(claim: Claim, run: Run, values: Numbers, blank: Check
 
 
 def _of_sample(claim: Claim, run: Run, values: Numbers, blank: Check, drawn: Sample) -> Check:
-    count(COST_SECONDS * drawn.cost)
+    count(COST_SECONDS * drawn.cost * turns_of(run.method, values))
     bound = bound_of_run(claim, values, drawn.V0)
     slack = negligible(run.problem, values["L"])
     safe = lowered(drawn.values, slack)

@@ -20,6 +20,7 @@ import numpy as np
 
 from verify_rates._support.later import later
 from verify_rates.checks._base.accuracy import accuracy_on, slope_of, unit_of
+from verify_rates.checks._base.control import damage
 from verify_rates.checks._base.ignored import free_names, letters_in_texts, letters_of
 from verify_rates.checks._base.letters import (
     NotApplicable,
@@ -78,6 +79,7 @@ BELOW = "a run below a lower bound on the worst case says nothing"
 NO_NUMBER = (
     "the run gave inf or NaN, but its measure did not diverge; look for an overflow or a division by zero in the step"
 )
+NO_ACCURACY = "the accuracy of this measure is unknown, since the problem has no finite L or no known least value"
 SIGNED = "; the measure may be negative, so a sample cannot refute the claim"
 
 
@@ -510,6 +512,20 @@ def ratio_text(value: float, bound: float) -> str:
     return f"{value / bound if bound else math.inf:.3g}"
 
 
+def _with_its_accuracy(check: Check, mean: float, slack: float) -> Check:
+    """The check with a remark, if only its accuracy keeps it from beating the bound or the control's damaged copy."""
+    assert check.bound is not None
+    bound = check.bound + RTOL_RUN * abs(check.bound)
+    damaged = bound / damage(max(float(check.parameters["steps"]), 1.0))
+    if check.relation != "<=" or not any(check.lower <= limit < mean for limit in (bound, damaged)):
+        return check
+    if math.isinf(slack):
+        reason = f"{check.message}, but {NO_ACCURACY}"
+        return replace(check, status=reason, message=reason)
+    sure = f"of which only {ratio_text(check.lower, check.bound)} is sure"
+    return replace(check, message=f"{check.message}, {sure}, since the measure may be off by {slack:.2g}")
+
+
 def measured(claim: Claim, kind: str, point: Point, made: Arguments, values: Values) -> Check:
     """Run a recipe and compare the measured value with the claim's bound."""
     trials = execute(made)
@@ -533,6 +549,7 @@ def measured(claim: Claim, kind: str, point: Point, made: Arguments, values: Val
         message=f"{runs}, measured/bound = {ratio_text(mean, bound)}",
         witness={"kind": "run", **drawn, "value": mean, "bound": bound, "relation": claim.relation},
     )
+    check = _with_its_accuracy(check, mean, slack)
     if not made["stochastic"]:
         return check
     evidence = min(e_value(row, bound) for row in lowered(trials["candidates"], slack))

@@ -214,7 +214,7 @@ def on_open_step_sizes(results: Sequence[Result]) -> Iterator[str]:
         if method and "gamma" in method.hyper._fields and not re.search(r"\bgamma\b", texts):
             yield (
                 f"No condition of {claim.id} limits {in_paper_letters(claim, 'gamma')}, "
-                "so it was checked for every step size. If the theorem says that there is one, give it, "
+                "so it is a claim about every step size. If the theorem says that there is one, give it, "
                 + in_paper_letters(claim, "as in lets={'gamma': 'Min(1/L, 1/sqrt(N))'}.")
             )
 

@@ -18,6 +18,8 @@ BEFORE_A_NOUN = re.compile(r" (?!(?:in|and|or|goes|grows|falls|is|from)\b)[a-z]"
 LETTER = r"(?<![\w.])[A-Za-z]\w*+(?!\()"  # in a sentence, a bracket after a space is no argument
 GENITIVE = re.compile(r"\w'$")
 ROOT = re.compile(r"sqrt\((\w+)\)")
+# N/H without brackets, where no operator beside it binds N or H more tightly
+BARE_ROUNDS = r"(?<![\w./^%])(?<!\*\*)(?<![/%] )(?<!\*\* )N ?/ ?H(?![\w^(])(?! ?\*\*)"
 CALL = re.compile(r"\w+\([^()]*\)")
 
 
@@ -63,6 +65,8 @@ def in_paper_letters(claim: Claim, text: str) -> str:
     formulas = dict(_formulas(claim))
     if not (names or formulas):
         return text
+    if f"({ROUNDS})" in formulas:
+        text = re.sub(rf"\(N / H\)|(?<!\(){BARE_ROUNDS}|{BARE_ROUNDS}(?!\))", f"({ROUNDS})", text)
 
     def replaced(found: re.Match[str]) -> str:
         before, after = text[: found.start()], text[found.end() :]

@@ -16,7 +16,7 @@ from verify_rates._support.later import later
 from verify_rates._support.plain import answer_first, plain
 from verify_rates._support.screen import wrapped
 from verify_rates.checks._base.records import Json
-from verify_rates.checks._base.verdicts import SCHEMA_VERSION, State, Verdict, kinds_in_words
+from verify_rates.checks._base.verdicts import SCHEMA_VERSION, TERM_BY_TERM, State, Verdict, kinds_in_words
 from verify_rates.checks.reports import _notes as notes
 from verify_rates.checks.reports import _short as short
 from verify_rates.checks.reports._keys import versions
@@ -408,10 +408,14 @@ def cells(r: Result) -> list[str]:
 
 
 def tightness(r: Result) -> str:
-    """Worst measured value over the bound, with a star where the claim says that its bound is exact."""
+    """Worst measured value over the bound, with a star where the claim says that its bound is exact.
+
+    The ratio of a search is an estimate, which is good to three digits.
+    """
     if r.tightness is None:
         return "-"
-    return f"{r.tightness:.7g}{' *' if r.claim.tight else ''}"
+    is_estimate = any(check.kind == TERM_BY_TERM and check.lower == r.tightness for check in r.checks)
+    return f"{r.tightness:.{3 if is_estimate else 7}g}{' *' if r.claim.tight else ''}"
 
 
 def checked_by(r: Result) -> str:

@@ -28,6 +28,7 @@ from verify_rates.checks._attacks.points.summands import least_constant, spelt_o
 from verify_rates.checks._base.allowance import spend
 from verify_rates.checks._base.arithmetic import NO_VALUE, ROUNDING, NoLetter, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.ignored import free_names, letters_of
+from verify_rates.checks._base.loops import require_few_turns, turns_of, weight_of
 from verify_rates.checks._base.meanings import without_start
 from verify_rates.checks._base.pieces.kinds import speaks_of_hessians
 from verify_rates.checks._base.records import Numbers, Values
@@ -363,6 +364,7 @@ class Face:
                 raise UsageError(f"{name} is no whole number")
             return self.hints[name](values[name])
 
+        require_few_turns(self.method, values)
         hypers = self.method.hyper(*map(hyper, self.method.hyper._fields))
         return run_of(self.claim, problem, hypers, values, self.needs_start, self.samplings)
 
@@ -413,7 +415,10 @@ class Face:
             point = {name: value for name, value in point.items() if name != "n"}
         key = (*point.values(), *self._of_the_run(case))
         if key not in self.runs:
+            before = self.work
             self.runs[key] = self.measured(self.run(*case))
+            weight = (turns_of if self.stepwise else weight_of)(self.method, case.values)
+            self.work += (weight - 1) * (self.work - before)
         return self.runs[key]
 
     def _of_the_run(self, case: Case) -> list[float]:
@@ -548,8 +553,7 @@ def faces_of(claim: Claim) -> list[Face]:
     """
     _require_letters(claim)
     setting = claim.setting
-    conditions = comparisons(claim.when)
-    alike = setting.n == 1 or any(f"{name} == 0" in conditions or claim.lets.get(name) == "0" for name in SPREAD)
+    alike = has_equal_workers(claim)
     present = {
         "R2": True,
         "sigma2": setting.noise,
@@ -559,6 +563,12 @@ def faces_of(claim: Claim) -> list[Face]:
     sources = [source for source in SOURCES if present[source]]
     crowded = setting.n == "any" and setting.compressor != "unbiased"
     return [Face(claim, *face) for face in _faces(sources, alike, crowded)]
+
+
+def has_equal_workers(claim: Claim) -> bool:
+    """Whether the claim has one worker, or says that their gradients do not differ."""
+    conditions = comparisons(claim.when)
+    return claim.setting.n == 1 or any(f"{name} == 0" in conditions or claim.lets.get(name) == "0" for name in SPREAD)
 
 
 def _require_plain_points(claim: Claim) -> None:

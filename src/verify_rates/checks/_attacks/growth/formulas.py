@@ -37,10 +37,29 @@ def multiplied_out(claim: Claim) -> list[str]:
     """
     kept = ("gamma", "t", *(name for name in claim.lets if name.startswith(DEFINED)))
     definitions = {name: tree(text) for name, text in claim.lets.items() if name not in kept}
-    whole = tree(spelt_out(claim.bound))
+    whole = _AddedUp().visit(ast.parse(spelt_out(claim.bound), mode="eval").body)
     terms = _summands(whole, definitions)
     texts = (ast.unparse(term) for term in (terms if len(terms) <= MAX_TERMS else [whole]))
     return list(dict.fromkeys(map(tight, texts)))
+
+
+class _AddedUp(ast.NodeTransformer):
+    """Works out sums of whole numbers, such as the ``2*1 + 1`` that a definition leaves of ``2*a + 1``."""
+
+    def visit_BinOp(self, node: ast.BinOp) -> ast.AST:
+        if isinstance(node.op, ast.Add | ast.Sub) and (value := _whole(node)) is not None and value >= 0:
+            return ast.Constant(value)
+        return self.generic_visit(node)
+
+
+def _whole(node: ast.expr) -> int | None:
+    match node:
+        case ast.Constant(int(value)):
+            return value
+        case ast.BinOp(left, ast.Add() | ast.Sub() | ast.Mult() as sign, right):
+            a, b = _whole(left), _whole(right)
+            return None if a is None or b is None else {ast.Add: a + b, ast.Sub: a - b, ast.Mult: a * b}[type(sign)]
+    return None
 
 
 def tight(text: str) -> str:

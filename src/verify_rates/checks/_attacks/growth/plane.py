@@ -33,6 +33,7 @@ from verify_rates.checks._base.allowance import count
 from verify_rates.checks._base.arithmetic import NoLetter, formula, names_in
 from verify_rates.checks._base.arrays import is_quick_on_arrays, on_arrays
 from verify_rates.checks._base.bowls import Plane
+from verify_rates.checks._base.loops import loop_counts, require_few_turns, turns_of, weight_of
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._by_runs.parabolas import TELLING
 from verify_rates.checks._by_runs.plane.check import STEP_SECONDS, end_of, rounding_of, run_on
@@ -149,8 +150,9 @@ class PlaneProbe(Probe):
         self.sets_rounds = "N" in self.space.names and "N" not in face.claim.domain
         self.is_quick = all(map(is_quick_on_arrays, (spelt_out(face.claim.bound), *face.claim.lets.values())))
         self.most_steps = SHORT_RUN if self.is_quick else SLOW_STEPS
-        for name in SMALL_COUNTS.keys() & self.space.ends.keys():
-            self.space.ends[name] = Ends(self.space.ends[name].low, SMALL_COUNTS[name])
+        small_counts = dict.fromkeys(loop_counts(face.method), SMALL_COUNTS["H"]) | SMALL_COUNTS
+        for name in small_counts.keys() & self.space.ends.keys():
+            self.space.ends[name] = Ends(self.space.ends[name].low, small_counts[name])
 
     def set_rounds(self, decades: float) -> None:
         if self.sets_rounds:
@@ -174,10 +176,12 @@ class PlaneProbe(Probe):
         self.work += 1
         if case is None or case.values["N"] > self.most_steps:
             return Ratios()
+        require_few_turns(face.method, case.values)
+        turns = turns_of(face.method, case.values)
         plane = face.plane(*case)
         run = replace(run_on(self.claim, plane, case.values, face.samplings), method=self.method)
-        self.work += run.steps / STEPS_A_UNIT
-        count(run.steps * (STEP_SECONDS - UNIT_SECONDS / STEPS_A_UNIT))  # a climb pays more for a step than it takes
+        self.work += run.steps / STEPS_A_UNIT + (weight_of(face.method, case.values) - 1)
+        count(run.steps * (turns * STEP_SECONDS - UNIT_SECONDS / STEPS_A_UNIT))  # a climb pays another price for a step
         errors = self._errors(run, plane, self.space.period(point))
         if face.premises.violation(plane, case.values, errors.reach) or (face.small_start and errors.V0 > 1):
             return Ratios()

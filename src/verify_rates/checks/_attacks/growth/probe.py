@@ -40,6 +40,7 @@ from verify_rates.checks._base.allowance import count, spend
 from verify_rates.checks._base.arrays import Arrays, on_arrays
 from verify_rates.checks._base.control import damage
 from verify_rates.checks._base.letters import NotApplicable
+from verify_rates.checks._base.loops import weight_of
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.trust import Broken
 from verify_rates.checks._base.verdicts import Check
@@ -204,7 +205,8 @@ class Probe:
         if space.has_every_n:
             run = replace(run, steps=space.period(point) * 2 ** self._doublings(place, case, precise))
         curve = self._curve(run, precise)
-        self.work += (1 + curve.size**3 / CUBES_A_UNIT) * (PRECISE_WORK if precise else 1)
+        work = weight_of(face.method, case.values) + curve.size**3 / CUBES_A_UNIT
+        self.work += work * (PRECISE_WORK if precise else 1)
         if space.settles:
             start = curve.settled_start()
             point = point | {

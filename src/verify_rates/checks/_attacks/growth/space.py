@@ -24,6 +24,7 @@ from verify_rates.checks._attacks.faces.face import SOURCES, Face
 from verify_rates.checks._attacks.growth.formulas import letters_behind
 from verify_rates.checks._attacks.points.domain import START, last
 from verify_rates.checks._base.arithmetic import names_in, tree
+from verify_rates.checks._base.loops import TURNS_ON_PARABOLAS, loop_counts
 from verify_rates.checks._base.records import Numbers
 from verify_rates.theory._letters.own import asks_for_whole_rounds
 
@@ -99,6 +100,8 @@ class Space:
             return Ends(-FURTHEST, FURTHEST)
         if name == "tau" and name in self.face.method.hyper._fields:
             return Ends(-0.5, math.log10(LONGEST_DELAY), is_cut=True)
+        if name in loop_counts(self.face.method):
+            return Ends(0.0, math.log10(TURNS_ON_PARABOLAS), is_cut=True)
         if axis.scale is Scale.ODDS:
             return Ends(-FURTHEST, FURTHEST_ODDS, is_cut=True)
         if axis.scale is Scale.WHOLE:

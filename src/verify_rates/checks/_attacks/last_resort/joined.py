@@ -8,6 +8,7 @@ is the outcome with its sentence, and its coverage lists what was and was not tr
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 
 from verify_rates.checks._attacks.faces.face import FAULTS, fault_in_words
@@ -19,6 +20,9 @@ from verify_rates.checks._attacks.growth.short_runs import BEYOND
 from verify_rates.checks._attacks.last_resort.search import Searched, searched
 from verify_rates.checks._attacks.points.arenas import has_heavy_tails
 from verify_rates.checks._base.allowance import CUT_SHORT, OutOfWork
+from verify_rates.checks._base.arithmetic import names_in
+from verify_rates.checks._base.loops import MOST_TURNS, loop_counts
+from verify_rates.checks._base.stated_ranges import excludes
 from verify_rates.errors import UsageError
 from verify_rates.solvers._inferred import possible_words
 from verify_rates.solvers._traced.tracer import WORDS
@@ -35,6 +39,21 @@ BESIDES = 0.6  # the share of the usual work, if only negative curvature is left
 
 def widest_finding(claim: Claim, seed: int, furthest: bool = False) -> Finding:
     """The finding on parabolas and in the plane, and on small problems where those have left something out."""
+    finding = _of_all_searches(claim, seed, furthest)
+    not_tried = [*finding.coverage.not_tried, *_longer_loops(claim, finding.coverage)]
+    return replace(finding, coverage=replace(finding.coverage, not_tried=not_tried))
+
+
+def _longer_loops(claim: Claim, coverage: Coverage) -> Iterator[str]:
+    """The counts of loops inside the step that the claim allows, and that no run had."""
+    for name in loop_counts(get_method(claim.method)) if coverage.runs else ():
+        longest = max(coverage.ranges.get(name) or [MOST_TURNS])
+        letters = names_in(claim.lets.get(name, name))
+        if letters and "t" not in letters and not excludes(claim, name, longest + 1):
+            yield f"{name} above {longest:g}"
+
+
+def _of_all_searches(claim: Claim, seed: int, furthest: bool) -> Finding:
     earlier = finding_on(claim, seed, furthest=furthest, is_wide=True)
     share = _share_of_work(claim, earlier)
     if not share:

@@ -28,6 +28,7 @@ from verify_rates.checks._attacks.last_resort.problems import SHAPES, START, sha
 from verify_rates.checks._attacks.last_resort.space import Crowd, Space
 from verify_rates.checks._base.allowance import count, spend
 from verify_rates.checks._base.letters import NotApplicable
+from verify_rates.checks._base.loops import require_few_turns, turns_of
 from verify_rates.checks._base.pieces.world import ONE_BY_ONE, Sampling
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.statistics import trials_needed
@@ -138,6 +139,7 @@ class Scout:
             self.calls = max(len(graph.nodes) for graph in self.method.program.every(usual, ())) + FURTHER_CALLS
         except (Untraceable, UsageError):
             self.calls = UNTRACED_CALLS + FURTHER_CALLS
+        self.calls_of_a_turn = (self.calls - FURTHER_CALLS) / turns_of(self.method, usual._asdict())
         self.calls += SLOW_CALLS * (len(self.space.schedules) + (claim.measure != "grad_norm" and claim.take != "last"))
 
     @property
@@ -150,8 +152,9 @@ class Scout:
         self.work += work
         count(work)
 
-    def _step_work(self, entries: int) -> float:
-        return self.calls * (CALL_WORK + ENTRY_WORK * entries)
+    def _step_work(self, crowd: Crowd, entries: int) -> float:
+        turns = turns_of(self.method, {name: values[0].item() for name, values in crowd.values.items()})
+        return (self.calls + (turns - 1) * self.calls_of_a_turn) * (CALL_WORK + ENTRY_WORK * entries)
 
     # --- estimates ---
 
@@ -195,6 +198,7 @@ class Scout:
         first = {name: values[0].item() for name, values in crowd.values.items()}
         with np.errstate(all="ignore"):
             first |= {name: float(value_of(text, first | {"t": 0})) for name, text in self.space.schedules.items()}
+        require_few_turns(self.method, first)
         hyper = self.method.hypers(**{name: first[name] for name in self.method.hyper._fields})
         check_kinds(self.method, hyper)
         sampling, problem = sampling_of(self.claim, first, hyper), crowd.problem
@@ -230,7 +234,7 @@ class Scout:
         job = self._job(crowd, sampling, self.pace).take(np.arange(taken).repeat(trials))
         measured = (job.one_by_one if is_singly else job.side_by_side)(self.rng, True)
         entries = problem.n * problem.d * (1 if is_singly else job.problem.count)
-        self._count(measured.paths * self._step_work(entries) + SINGLE_WORK * measured.single_calls)
+        self._count(measured.paths * self._step_work(crowd, entries) + SINGLE_WORK * measured.single_calls)
         self._is_slow = bool(measured.single_calls)
         return self._judged(crowd, measured, trials)
 
@@ -293,7 +297,7 @@ class Scout:
         """Whether the state after its steps comes back a little later, in a step that does not change with t."""
         crowd = estimate.crowd.take(np.array([estimate.column]))
         job = self._job(crowd, self._draws(crowd)[0], Pace.SAME_PARAMETERS).take(np.array([0]))
-        self._count(2 * estimate.steps * self._step_work(0))
+        self._count(2 * estimate.steps * self._step_work(crowd, 0))
         return job.comes_to_rest()
 
     # --- the full check ---
@@ -313,13 +317,14 @@ class Scout:
         try:
             case = case_at(self.claim, where)
             is_singly, problem = not has_graphs(case), case.job.problem
-            one_more = self._step_work(problem.n * problem.d) - (0.0 if is_singly else self._step_work(0))
+            least = self._step_work(estimate.crowd, 0)
+            one_more = self._step_work(estimate.crowd, problem.n * problem.d) - (0.0 if is_singly else least)
             most = min(int(SAMPLE_WORK / (2 * estimate.steps * one_more)), MOST_TRIALS)
             trials = max(min(FIRST_SAMPLE, most), 2) if estimate.is_random else 1
             while True:
                 self.looks += 1
                 check = check_small(self.claim, where, seed=self.seed * LOOKS + self.looks, trials=trials)
-                self._count(2 * estimate.steps * (self._step_work(0) + trials * one_more))
+                self._count(2 * estimate.steps * (least + trials * one_more))
                 assert check.bound is not None
                 if not check.evidence_against or outcome(check) is Verdict.REFUTED or check.lower <= check.bound:
                     return check

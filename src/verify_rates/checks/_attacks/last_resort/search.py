@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
 
 from verify_rates.checks._attacks.faces.climb import CLEAR
+from verify_rates.checks._attacks.faces.face import has_equal_workers
 from verify_rates.checks._attacks.faces.terms import VIOLATED
 from verify_rates.checks._attacks.growth.coverage import CLOSE, Coverage, Ranges, Term
 from verify_rates.checks._attacks.growth.formulas import letters_behind
@@ -236,7 +237,7 @@ class _Search:
         closest = [min(ratio, largest) for ratio in seen.closest]
         left_out = {
             "noise": setting.noise and "noise" not in seen.sources,
-            "unequal workers": setting.n != 1 and "unequal workers" not in seen.sources,
+            "unequal workers": not has_equal_workers(self.claim) and "unequal workers" not in seen.sources,
             "unequal weights": setting.weights and "weights" not in seen.sources,
             "graphs other than the complete one": premises.mixes and not premises.has_graphs,
             "graphs that change": premises.has_graphs and not setting.one_matrix,

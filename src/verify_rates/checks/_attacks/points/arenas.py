@@ -223,14 +223,14 @@ def _widened(claim: Claim, name: str, usual: Range, listed: Sequence[Point]) -> 
 def _longest(claim: Claim, name: str, point: Point) -> float:
     """The value of a letter at which the step size ends its natural range.
 
-    It is 0 unless the step size is proportional to the letter, as c/(4*L*H) is to c.
+    It is 0 unless the step size is proportional to the letter, as c/(4*L*H) is to c.  A method may have no gamma.
     """
 
     def step_size(value: float) -> float:
         values = dict.fromkeys(_letters(claim), 0.5) | {"L": 1, **point, "t": 0, name: value}
         for letter, text in claim.lets.items():
             values[letter] = formula(text)(values)
-        return float(values["gamma"]) * values["L"]
+        return float(values.get("gamma", 0.0)) * values["L"]
 
     try:
         single, double = step_size(1.0), step_size(2.0)

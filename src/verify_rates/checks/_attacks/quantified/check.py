@@ -234,7 +234,9 @@ class _Game:
 
     @property
     def _limits_in_words(self) -> str:
-        return listed([f"'{name} {way} enough'" for name, way in self.limits.items()])
+        implied = quantifiers_in(self.claim.letters).implied
+        remarks = {name: " (which the form of the claim implies)" * (name in implied) for name in self.limits}
+        return listed([f"'{name} {way} enough'{remarks[name]}" for name, way in self.limits.items()])
 
     def _undecided(self) -> list[Check]:
         if self.doubts and not self.refuted:

@@ -25,6 +25,7 @@ from verify_rates.checks._base.allowance import OutOfWork, spend
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.ignored import letters_of
 from verify_rates.checks._base.letters import NotApplicable
+from verify_rates.checks._base.loops import require_few_turns
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.verdicts import Check, Verdict, outcome
 from verify_rates.checks._by_runs.parabolas import KIND, check_parabolas, constants_of, values_of_witness
@@ -173,6 +174,7 @@ class Opponent:
     def _run(self, problem: Parabolas, values: Numbers, letters: Numbers) -> Attempt:
         point = values | dict.fromkeys(self.claim.unknown_constants, TOO_LARGE)
         try:
+            require_few_turns(get_method(self.claim.method), letters)
             check = check_parabolas(self.claim, problem, point, trials=0)
             self._spend(self.work_of_a_run)
             return Attempt(self._ratio(check, constants_of(self.claim, problem, letters) | letters), check)
