@@ -65,20 +65,30 @@ def checked(source, **fields):
     return vr.check([vr.Claim("theirs.1", "A published theorem.", source=source, **fields)], jobs=1)["theirs.1"]
 
 
-def test_a_count_for_all_diminishing_step_sizes_is_refuted():
-    """With a = 1 and the slope 1/(2 log N), the gap stays at 1/(4 log N), so C must exceed sqrt(N)/(4 log N)."""
-    result = checked(
+def diminishing_steps(**fields):
+    return checked(
         "PMLR 286, ibrahim25a, Theorem 2",
         method=vr.method(state=OneModel, hyper=Step)(server_subgradient),
         measure="function_gap",
         take="best",
         steps="O(1/eps**2)",
-        lets={"gamma": "1/(t + 1)**a"},
-        when=("0 < a <= 1",),
         setting=vr.Setting("convex_lipschitz", per_worker=True, weights=True),
+        **fields,
     )
+
+
+def test_a_count_for_harmonic_step_sizes_is_refuted():
+    """With the slope 1/(2 log N), the gap stays at 1/(4 log N), so C must exceed sqrt(N)/(4 log N)."""
+    result = diminishing_steps(lets={"gamma": "1/(t + 1)"})
     assert result.verdict is Verdict.REFUTED
     assert result.witness["point"]["N"] > 10**7
+
+
+def test_a_count_for_all_diminishing_step_sizes_does_not_pass():
+    """It is false for a = 1, but the search's longest run needs a constant just below 100, which refutes nothing."""
+    result = diminishing_steps(lets={"gamma": "1/(t + 1)**a"}, when=("0 < a <= 1",))
+    assert result.verdict is Verdict.INCONCLUSIVE
+    assert "no C seems to work" in result.message
 
 
 def test_a_count_for_constant_local_steps_is_refuted():
