@@ -233,7 +233,10 @@ class Job:
         """A goal lets an exact method pay its heterogeneity by a floor.  In a long run, the plain bound is better."""
         if self.goal == Goal() or not self._pays_needlessly(hyper):
             return answer
-        return min(answer, replace(self, goal=Goal())._in_fractions(hyper, factor), key=self._cost)
+        plain = replace(self, goal=Goal())._in_fractions(hyper, factor)
+        if plain.statement.get("D") != answer.statement.get("D"):  # bounds in different distances cannot be compared
+            return answer
+        return min(answer, plain, key=self._cost)
 
     def _pays_needlessly(self, hyper: Hyper) -> bool:
         """Whether the heterogeneity cancels in the plain question, and not in this one."""
