@@ -197,7 +197,7 @@ def remembering(s, w, h, t):
 
 
 @vr.method(state=Shared, hyper=Hyper)
-def twice(s, w, h, t):
+def averages_twice(s, w, h, t):
     read = vr.stale(w, s.x)
     return Shared(s.x - h.gamma * vr.mean(w, vr.grad(w, read)) - h.gamma * vr.mean(w, vr.grad(w, 2 * read)))
 
@@ -216,7 +216,7 @@ def test_a_worker_downloads_the_compressed_updates_that_it_has_missed():
     [
         (peeking, {}, "uses the newest model"),
         (remembering, {}, "keeps a vector from one round"),
-        (twice, {}, "must end with one mean"),
+        (averages_twice, {}, "must end with one mean"),
         ("fedbuff", {"collective": "ring"}, "talk to one server"),
         ("async_sgd", {"buckets": 4}, "nor buckets"),
         ("fedbuff", {"steps": 10}, "no events"),

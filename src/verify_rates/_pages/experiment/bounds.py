@@ -145,7 +145,7 @@ def _on_the_measure(study: Study) -> Iterator[str]:
 def _on_hard(study: Study) -> Iterator[str]:
     hard = on_hard_functions(study)
     if hard is None:
-        yield "We have no time on a hard function, so the figure does not tell a loose bound from easy data."
+        yield "We have no time on a hard function, so the bound may be loose, or this task may be easy."
         return
     factor = span(_ratios(hard.seconds, [point.tuned for point in study.points]), rough)
     if hard.is_tuned:
