@@ -14,6 +14,7 @@ from pathlib import Path
 import click
 import pytest
 import yaml
+from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.checks._base.verdicts import Verdict
@@ -70,9 +71,10 @@ def shows(shown, printed):
 
 @pytest.fixture(scope="module")
 def reader_folder(tmp_path_factory):
-    """A folder with the examples, into which commands may write."""
+    """A folder with the examples and the template, into which commands may write."""
     folder = tmp_path_factory.mktemp("reader")
     shutil.copytree(ROOT / "examples", folder / "examples")
+    assert CliRunner().invoke(main, ["new", str(folder / "my_method.py")]).exit_code == 0
     return folder
 
 
@@ -154,8 +156,8 @@ def test_the_guide_to_asynchrony_shows_the_step_of_fedbuff():
     assert body.replace("vr.", "") in (ROOT / "solvers" / "methods" / "fedbuff.py").read_text()
 
 
-def test_the_step_function_is_that_of_the_example():
-    assert programs(PAGES["guides/methods"])[0] in (ROOT / "examples" / "ef_momentum.py").read_text()
+def test_the_step_function_is_that_of_the_template(reader_folder):
+    assert programs(PAGES["guides/methods"])[0] in (reader_folder / "my_method.py").read_text()
 
 
 @pytest.mark.slow
