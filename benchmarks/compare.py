@@ -1,7 +1,7 @@
 """Waits and bounds of ``compare``: python benchmarks/compare.py --waits | --theorems | --papers [--write]
 
-With --waits [ROW ...], it times the first answers beside release 1.1.  The rows are demo, prediction, compare, check
-and plan; by default all.  Run it in a clone with its history, on two idle cores.
+With --waits [ROW ...], it times the first answers.  The rows are demo, prediction, compare, check and plan; by default
+all.  Run it on two idle cores.
 With --theorems, it measures how far the stored theorems lie above runs on the hard function.
 With --papers [NAME ...], it times ``compare`` for each paper's optimiser, as the paper runs it.
 """
@@ -11,7 +11,6 @@ import math
 import os
 import re
 import shlex
-import shutil
 import statistics
 import subprocess
 import sys
@@ -37,7 +36,6 @@ from verify_rates.theory._seconds.proved import law_of_theorem
 from verify_rates.theory.claims import papers
 
 ROOT = Path(__file__).resolve().parents[1]
-RELEASE = "29282722"  # 1.1
 PLAN = "plan --latency 80ms --bandwidth 2Gbit/s --workers 4 --size 7B:bf16 --compute 2.5s --sigma2 1 --zeta2-star 0"
 NO_NOTE = "^(?!verify-rates:).*"  # the start of a line of the answer
 INCONCLUSIVE = 4  # an exit code that comes with a whole answer
@@ -69,8 +67,7 @@ class Wait(NamedTuple):
 
     title: str
     command: str
-    before: Callable[[Watched], float]
-    now: Callable[[Watched], float]
+    seconds: Callable[[Watched], float]
 
 
 def wall(watched: Watched) -> float:
@@ -88,11 +85,11 @@ def until(pattern: str) -> Callable[[Watched], float]:
 VERDICT = until(NO_NOTE + r"\b(holds|consistent|certified|refuted|inconclusive)\b")
 TABLE = until(NO_NOTE + r"\d ?%")
 WAITS = {
-    "demo": Wait("`make demo`, wall time", "", wall, wall),
-    "prediction": Wait("its first predicted times, against the whole demo of 1.1", "", wall, until(r"predicted.*\d")),
-    "compare": Wait("`compare gd ef_sgd`, CPU time", "compare gd ef_sgd", cpu, cpu),
-    "check": Wait("`check --from` the file of `new`, until the verdict", "check --from mine.py", VERDICT, VERDICT),
-    "plan": Wait("the first table of `plan`", PLAN, TABLE, TABLE),
+    "demo": Wait("`make demo`, wall time", "", wall),
+    "prediction": Wait("its first predicted times", "", until(r"predicted.*\d")),
+    "compare": Wait("`compare gd ef_sgd`, CPU time", "compare gd ef_sgd", cpu),
+    "check": Wait("`check --from` the file of `new`, until the verdict", "check --from mine.py", VERDICT),
+    "plan": Wait("the first table of `plan`", PLAN, TABLE),
 }
 
 
@@ -121,13 +118,6 @@ def prepared(checkout: Path, folder: Path) -> Path:
     if not Path(imported.strip()).is_relative_to(checkout):
         sys.exit(f"Python does not import the package from {checkout}, but {imported}")
     return source
-
-
-def extracted_release(folder: Path) -> Path:
-    archive = folder / "release.tar"
-    subprocess.run(["git", "archive", "--output", archive, RELEASE], cwd=ROOT, check=True)
-    shutil.unpack_archive(archive, folder / "release", filter="data")
-    return folder / "release"
 
 
 def watched(source: Path, commands: list[str], folder: Path) -> Watched:
@@ -171,24 +161,20 @@ def time_waits(names: list[str]) -> None:
     waits = [WAITS[name] for name in names or WAITS]
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name).resolve()
-        old = prepared(extracted_release(folder), folder)
-        new = prepared(ROOT, folder)
-        commands = dict.fromkeys(wait.command for wait in waits)
-        before, now = ({command: from_cold(source, command) for command in commands} for source in (old, new))
-    rows = [(one.title, one.before(before[one.command]), one.now(now[one.command])) for one in waits]
+        source = prepared(ROOT, folder)
+        calls = {command: from_cold(source, command) for command in dict.fromkeys(wait.command for wait in waits)}
     lines = [
         "## The wait for a first answer",
         "",
-        "`python benchmarks/compare.py --waits` times these beside release 1.1,"
-        f" on {cpu_count()} cores of {processor()}. Each time is that of one call from an empty cache.",
-        f"Each version runs its own demo. The plan is `verify-rates {PLAN}`.",
+        f"`python benchmarks/compare.py --waits` times these on {cpu_count()} cores of {processor()}."
+        " Each time is that of one call from an empty cache.",
+        f"The plan is `verify-rates {PLAN}`.",
         "",
-        "| case | seconds | seconds of 1.1 | ratio |",
-        "| --- | --- | --- | --- |",
-        *(f"| {title} | {ours:.1f} | {theirs:.1f} | {ours / theirs:.2f} |" for title, theirs, ours in rows),
+        "| case | seconds |",
+        "| --- | --- |",
+        *(f"| {wait.title} | {wait.seconds(calls[wait.command]):.1f} |" for wait in waits),
         "",
-        "A profile shows that `compare gd ef_sgd` spends half of its time on compilation if the cache is empty,"
-        " as it does in 1.1.",
+        "A profile shows that `compare gd ef_sgd` spends half of its time on compilation if the cache is empty.",
     ]
     report(lines)
 
