@@ -12,7 +12,7 @@ from collections.abc import Collection, Mapping
 from typing import get_type_hints
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers.method import REGISTRY, Method
+from verify_rates.solvers.method import REGISTRY, Method, _BuiltIn
 from verify_rates.theory._letters.meanings import LETTERS
 from verify_rates.theory._letters.own import NAME, OF_METHOD, Texts
 
@@ -28,7 +28,7 @@ def aliases_of(
 ) -> dict[str, str]:
     """The alias of each parameter that needs one in these formulas.  The claim's points set the ``listed`` names."""
     method = REGISTRY.get(name_of_method)
-    if method is None or method.program.ours:  # the catalogue has the standard names
+    if method is None or method.program.ours or isinstance(name_of_method, _BuiltIn):  # ours have the standard names
         return {}
     parameters = method.hyper._fields
     meanings = {name: meaning.replace(" ", "") for name, meaning in letters.items()}

@@ -57,7 +57,7 @@ if TYPE_CHECKING:
     from verify_rates.solvers.method import Method
 
 with later():
-    from verify_rates.solvers.method import get_method
+    from verify_rates.solvers.method import _as_meant, _BuiltIn, _is_built_in, get_method, methods
     from verify_rates.theory import papers as folder
     from verify_rates.theory._aliases import aliases_of
 
@@ -131,6 +131,17 @@ class _ByName(Generic[Named]):
             return Name.of(value, self.name_of(value))
         except AttributeError:
             raise UsageError(f"a claim takes a {self.field_name} or its name, not {value!r}.") from None
+
+
+class _MethodByName(_ByName["Method"]):
+    """A claim of a paper, or one that is given a built-in method, stays about that method whoever takes its name."""
+
+    def __set__(self, claim: object, value: str | Method) -> None:
+        super().__set__(claim, _as_meant(value) if isinstance(value, str) else value)
+
+    def _named(self, value: Method) -> str:
+        name = super()._named(value)
+        return value.name if name and isinstance(value.name, _BuiltIn) and get_method(value.name) is value else name
 
 
 @lru_cache(maxsize=64)  # a search asks at every point
@@ -275,7 +286,7 @@ class Claim(Typeset):
 
     id: str
     statement: str
-    method: _ByName[Method] = _ByName(lambda method: method.name)
+    method: _MethodByName = _MethodByName(lambda method: method.name)
     kind: str = "bound"
     measure: str | Callable[..., Any] = ""
     take: str = "last"
@@ -497,6 +508,24 @@ class Claim(Typeset):
         for letter in sorted({"L", "mu"} & setting.letters):
             if f"{letter}_i" in used and str(setting.terms[0].options.get(letter)) != letter:
                 raise UsageError(f"{letter}_i is about the first function of the sum, whose constant is not {letter}.")
+
+
+def _is_about(claim: Claim, method: Method) -> bool:
+    """The name does not settle it, since a user's method may have that of a built-in one."""
+    if claim.method != method.name:
+        return False
+    own = getattr(claim.method, "given", None) or methods().get(claim.method, method)
+    return _is_built_in(own) == _is_built_in(method)
+
+
+def _refuse_namesake(claim: Claim, method: Method) -> None:
+    """UsageError if the method has only the name of the claim's."""
+    if claim.method == method.name and not _is_about(claim, method):
+        whose = ("your", "the built-in one") if _is_built_in(method) else ("the built-in", "your method of that name")
+        raise UsageError(
+            f"the claim {claim.id} is about {whose[0]} {method.name}, not about {whose[1]}; "
+            "give your method another name, or choose another claim."
+        )
 
 
 def _has_text(run: object) -> bool:

@@ -51,7 +51,7 @@ from verify_rates.proofs_check.checker import FORMAT, Refused, Statement, Sum, r
 from verify_rates.proofs_check.checker import check as check_settled
 from verify_rates.proofs_check.random_checker import FORMAT as RANDOM_FORMAT
 from verify_rates.proofs_check.random_checker import Expectation, check_random
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import Method, _BuiltIn, get_method
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.vectors.algebra import typed
 
@@ -306,7 +306,7 @@ def gd_certificate(steps: int, gamma: Any = 1, L: Any = 1) -> dict[str, Any]:
     N, gamma, L = steps, _fraction("gamma", gamma), _fraction("L", L)
     if not 0 < gamma * L <= 1:
         raise UsageError(f"the closed form needs 0 < gamma <= 1/L = {1 / L}, not gamma = {gamma}.")
-    stated, _ = trace("gd", {"gamma": gamma}, steps=N, L=L, n=1)
+    stated, _ = trace(_BuiltIn("gd"), {"gamma": gamma}, steps=N, L=L, n=1)
     grow = [Fraction(i, 2 * N + 1 - i) for i in range(N + 1)]  # multiplier between x_{i-1} and x_i; x* is point 0
     found: dict[Name, Fraction] = {("pair", i, i + 1): grow[i] for i in range(1, N + 1)}
     found |= {("pair", 0, i + 1): (grow[i + 1] if i < N else 1) - grow[i] for i in range(N + 1)}

@@ -60,7 +60,7 @@ def test_the_map_is_certified(H):
 def test_every_fault_shows_as_its_page_says(monkeypatch):
     from verify_rates.solvers.method import methods
 
-    monkeypatch.setattr("verify_rates.solvers.method.REGISTRY", methods())
+    monkeypatch.setattr("verify_rates.solvers.method.REGISTRY", dict(methods()))
     script, page = (
         runpy.run_path(str(ROOT / "examples" / "faults.py")),
         (ROOT / "docs" / "findings" / "faults.md").read_text(),

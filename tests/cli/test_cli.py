@@ -58,11 +58,6 @@ def files(tmp_path, monkeypatch):
         "raises.py": "x = 1\n\ny = 1/0\n",
         "twice.py": THEORY.replace("mine.2", "mine.1"),
         "badclaim.py": "import verify_rates as vr\nvr.Claim('a', 'b', kind='guess', source='s')\n",
-        "method_taken.py": (
-            "import verify_rates as vr\nfrom typing import NamedTuple\n"
-            "class State(NamedTuple):\n    x: vr.Shared\nclass Hyper(NamedTuple):\n    gamma: float\n"
-            "@vr.method(state=State, hyper=Hyper)\ndef gd(s, w, h, t):\n    return s\n"
-        ),
         "badline.txt": "1 1:2 2:3\n-1 1:x\n",
         "empty.txt": "",
         "onelabel.txt": "1 1:2\n1 1:3\n",
@@ -117,7 +112,6 @@ BAD = {
     "file with a syntax error": (("check", "--from", "syntax.py"), "line 2 of syntax.py is not valid Python"),
     "file that raises": (("check", "--from", "raises.py"), "line 3 of raises.py failed with ZeroDivisionError"),
     "file with a bad claim": (("check", "--from", "badclaim.py"), "bound, identity, iff, table, property"),
-    "file with a taken method": (("check", "--from", "method_taken.py"), "a method named 'gd' exists already"),
     "two files of one name": (
         ("check", "--from", "theory_of_mine.py", "--from", "folder/theory_of_mine.py"),
         "the same name",

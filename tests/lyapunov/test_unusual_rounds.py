@@ -47,7 +47,7 @@ def gossiped_correction(s, w, h, t):
 
 @pytest.fixture
 def as_method(monkeypatch):
-    monkeypatch.setattr("verify_rates.solvers.method.REGISTRY", methods())  # a copy
+    monkeypatch.setattr("verify_rates.solvers.method.REGISTRY", dict(methods()))
 
     def register(step, start):
         return vr.method(state=State, hyper=Hyper, start=start, rounds=lambda h: h.H)(step)

@@ -1,7 +1,5 @@
 """The optimiser of every listed paper runs compiled as its record names it, and has a time and a traffic."""
 
-from typing import NamedTuple
-
 import numpy as np
 import pytest
 
@@ -11,7 +9,6 @@ from verify_rates.solvers import method as registry
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.compressors import base, get_compressor
-from verify_rates.solvers.methods import gtopk
 from verify_rates.theory.claims import papers
 
 OPTIMISERS = {slug: module.PAPER.optimiser for slug, module in papers().items() if module.PAPER.optimiser}
@@ -82,22 +79,6 @@ def test_a_page_says_how_its_optimiser_runs(request):
         "With its usual values, the paper's optimiser runs as `dd_ef_sgd(tau=2)`, with the compressor `topk:10%`. "
         "We chose `tau` and the compressor's parameter ourselves."
     )
-
-
-class State(NamedTuple):
-    x: vr.Shared
-
-
-class Hyper(NamedTuple):
-    gamma: float
-
-
-def test_users_may_still_call_a_method_gtopk(monkeypatch):
-    monkeypatch.setattr(registry, "REGISTRY", registry.methods())
-    own = vr.method(state=State, hyper=Hyper, name="gtopk")(lambda s, w, h, t: s)
-    assert registry.get_method("gtopk") is own
-    vr.method(state=gtopk.State, hyper=gtopk.Hyper)(gtopk.gtopk.program.source)  # the catalogue is read later
-    assert registry.get_method("gtopk") is own
 
 
 def test_users_may_still_call_a_compressor_logarithmic(monkeypatch):

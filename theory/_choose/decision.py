@@ -30,7 +30,7 @@ from verify_rates.problems import get_problem
 from verify_rates.solvers._engine.arrays import state_of, world_of
 from verify_rates.solvers._engine.run import make_plan
 from verify_rates.solvers._specs import split_spec
-from verify_rates.solvers.method import Method
+from verify_rates.solvers.method import Method, _BuiltIn
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._choose.accumulation import LessNoisy, batches
 from verify_rates.theory._choose.forecast import Constants, Forecast, forecast
@@ -372,7 +372,7 @@ class Task:
             try:
                 self._forecasts[linear] = forecast(linear.method, linear.hyper, self.constants)
             except (Unsupported, UsageError):
-                self._forecasts[linear] = forecast("local_sgd", {"H": row.H}, self.constants)
+                self._forecasts[linear] = forecast(_BuiltIn("local_sgd"), {"H": row.H}, self.constants)
         return self._forecasts[linear]._accumulating(row.B)
 
     def guarantee(self, row: Row, rival: float = math.inf, hopeless: float = math.inf) -> Guarantee:
@@ -384,7 +384,7 @@ class Task:
             return Guarantee(why="the problem has no bound on its noise or its heterogeneity")
         if row.is_streamed and row.hyper["parts"] > 1:
             return Guarantee(why=proofs.STREAMED)
-        is_in_flight = row.method.name == "streaming_diloco" and row.hyper.get("parts") == 1 and row.hyper.get("tau")
+        is_in_flight = row.step == "streaming_diloco" and row.hyper.get("parts") == 1 and row.hyper.get("tau")
         if is_in_flight and row.H > MOST_STREAMED_STEPS:
             return Guarantee(why=proofs.IN_FLIGHT.format(MOST_STREAMED_STEPS))
         ahead = self.forecast(row)
@@ -692,7 +692,7 @@ class _Comparison:
             steps=proved.rounds and proved.rounds * row.H,
             why=proved.why,
             run_gamma=entry.run_gamma if entry.run_rounds else None,
-            step=row.method.name,
+            step=row.step,
             hyper=row.hyper,
             B=row.B,
             collective=self.network._carrier(row),

@@ -22,7 +22,7 @@ import sympy as sp
 from verify_rates._support import views
 from verify_rates._support.later import later
 from verify_rates.errors import Unsupported, UsageError, is_truth, nearest, whole
-from verify_rates.solvers.method import get_method
+from verify_rates.solvers.method import _BuiltIn, get_method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._choose.accumulation import batches
 from verify_rates.theory._choose.choice import UNREACHED, Choice, Choices, carried, graphs_of
@@ -35,7 +35,7 @@ from verify_rates.theory._letters.table import LETTERS, SYMBOLS
 from verify_rates.theory._timeline.graph import EventGraph
 from verify_rates.theory._timeline.tasks.load import FLOAT_BITS, message_bits
 from verify_rates.theory._timeline.tasks.rounds import LONGEST_QUEUE
-from verify_rates.theory.claims import Claim, claims
+from verify_rates.theory.claims import Claim, _is_about, _refuse_namesake, claims
 
 with later():
     from verify_rates.problems import get_problem
@@ -45,6 +45,7 @@ with later():
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
 
+USUAL_METHOD = _BuiltIn("dd_ef_sgd")
 MOST_STEPS = 2.0**50  # counted exactly in double precision
 GRID: dict[str, tuple[float, ...]] = {
     "tau": tuple(range(17)),
@@ -98,7 +99,7 @@ class Plan(Choices):
 
 
 def plan(
-    method: str = "dd_ef_sgd",
+    method: str = USUAL_METHOD,
     *,
     compute: float | str,
     latency: float | str,
@@ -286,11 +287,11 @@ def _claim(method: str, claim: str | Claim | None) -> Claim:
             raise nearest(str(claim), known, "claim")
         found = known[claim]
     else:
-        get_method(method)
+        step = get_method(method)
         able = [
             c
             for c in known.values()
-            if c.method == method and c.kind == "bound" and c.expect == "holds" and c.runs and _counts(c)
+            if _is_about(c, step) and c.kind == "bound" and c.expect == "holds" and c.runs and _counts(c)
         ]
         if not able:
             raise UsageError(f"no claim about {method} bounds its measure by a number of steps; name one by claim=.")
@@ -300,6 +301,7 @@ def _claim(method: str, claim: str | Claim | None) -> Claim:
             f"{found.id} is about {found.method or 'no method'} and has "
             f"{'no ' if not _counts(found) else 'a '}bound in N."
         )
+    _refuse_namesake(found, get_method(method))
     return found
 
 

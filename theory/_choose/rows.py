@@ -17,7 +17,7 @@ from functools import cached_property
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import Method, _BuiltIn, _catalogue, _is_built_in, get_method
 from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
 
 OUTER = ((1.0, 0.5), (1.0, 0.8), (0.7, 0.9), (1.3, 0.2), (0.5, 0.3), (0.25, 0.0))  # rate and momentum
@@ -95,6 +95,11 @@ class Row:
         return dict(self.settings)
 
     @property
+    def step(self) -> str:
+        """The name of its method, by which a plan knows the built-in ones."""
+        return _prefix(self.method) + self.method.name
+
+    @property
     def is_streamed(self) -> bool:
         """Whether its delay counts steps, and is fitted to the network."""
         return self.name == "streaming_diloco" and "parts" in self.hyper
@@ -128,7 +133,7 @@ class Row:
     def linear(self) -> Row:
         """A row that behaves much like this one, and that quadratics can read: nothing is compressed or in parts."""
         is_whole = self.hyper.get("parts") == 1
-        if self.method.name not in ("diloco", "streaming_diloco") or self.hyper.get("adam", 1) or is_whole:
+        if self.step not in ("diloco", "streaming_diloco") or self.hyper.get("adam", 1) or is_whole:
             return replace(self, compression=Compression.NONE)
         outer = self.hyper.get("alpha", 0.7), self.hyper.get("beta", 0.9)
         return _diloco(self.H, outer, int(self.kind[2]), Compression.NONE)
@@ -136,7 +141,7 @@ class Row:
 
 def baseline() -> Row:
     """Gradient descent; with noise, synchronous SGD."""
-    return Row("gd", get_method("gd"))
+    return Row("gd", get_method(_BuiltIn("gd")))
 
 
 def built_in(lengths: Sequence[int], delays: Sequence[int]) -> Iterator[Row]:
@@ -158,19 +163,19 @@ def built_in(lengths: Sequence[int], delays: Sequence[int]) -> Iterator[Row]:
 
 def _without_outer_step(H: int) -> Iterator[Row]:
     if H > 1:
-        yield from (Row(name, get_method(name), (("H", H),), H) for name in ("local_sgd", "scaffold"))
+        yield from (Row(name, get_method(_BuiltIn(name)), (("H", H),), H) for name in ("local_sgd", "scaffold"))
     yield from (replace(_diloco(H, AVERAGING, 0, one), name="local_sgd", is_walked=True) for one in ROUNDED)
 
 
 def _diloco(H: int, outer: tuple[float, float], tau: int, compression: Compression) -> Row:
     alpha, beta = outer
-    row = Row("diloco", get_method("diloco"), H=H, compression=compression, is_walked=False)
+    row = Row("diloco", get_method(_BuiltIn("diloco")), H=H, compression=compression, is_walked=False)
     return row.having(H=H, alpha=alpha, beta=beta, tau=tau, compressed=OF_DILOCO[compression], adam=0)
 
 
 def _streaming(H: int, outer: tuple[float, float]) -> Row:
     alpha, beta = outer
-    row = Row("streaming_diloco", get_method("streaming_diloco"), H=H, is_walked=False)
+    row = Row("streaming_diloco", get_method(_BuiltIn("streaming_diloco")), H=H, is_walked=False)
     return row.having(H=H, alpha=alpha, beta=beta, parts=math.gcd(H, STREAMED_PARTS), tau=1, adam=0)
 
 
@@ -184,7 +189,8 @@ def joining(spec: str | Method, lengths: Sequence[int]) -> Iterator[Row]:
     if "gamma" not in method.hyper._fields or "gamma" in settings:
         raise UsageError(f"a plan tunes the step size gamma, so {method.name} must have one and leave it open.")
     shown = {name: value for name, value in method.hyper._field_defaults.items() if name in ("alpha", "beta", "tau")}
-    first = Row(spec.strip() if isinstance(spec, str) else method.name, method).having(**(shown | settings))
+    name = _prefix(method) + (spec.strip() if isinstance(spec, str) else method.name)
+    first = Row(name, method).having(**(shown | settings))
     varies_H = "H" in method.hyper._fields and "H" not in settings
     for row in [first.having(H=H) for H in lengths] if varies_H else [first]:
         has_coins = "chance" in row.words  # then a rate counts steps
@@ -192,6 +198,11 @@ def joining(spec: str | Method, lengths: Sequence[int]) -> Iterator[Row]:
         compresses = {"compress", "masked"} & set(row.words)
         for compression in (Compression.NATURAL, Compression.TOP_K) if compresses else (Compression.NONE,):
             yield replace(row, H=steps, compression=compression)
+
+
+def _prefix(method: Method) -> str:
+    """What tells a user's method from the built-in one of the same name."""
+    return "your " if not _is_built_in(method) and method.name in _catalogue() else ""
 
 
 def _read(spec: str) -> tuple[Method, dict[str, float]]:

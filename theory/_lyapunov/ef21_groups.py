@@ -31,6 +31,7 @@ import numpy as np
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError, is_truth, whole
 from verify_rates.problems.base import number
+from verify_rates.solvers.method import _BuiltIn
 from verify_rates.theory._letters.told import UNCHECKED, Told
 from verify_rates.theory._sdp.verify import ROUNDING
 
@@ -114,7 +115,12 @@ def ef21_groups(groups: Sequence[Mapping[str, float]], gamma: float, delta: floa
     lower = _lower(checked, float(gamma), eps)
     factors = (lower * (1 + distance) for distance in DISTANCES)
     upper = next((rho for rho in factors if _proved(checked, float(gamma), eps, rho)), math.inf)
-    statement = {"method": "ef21", "groups": [group._asdict() for group in checked], "gamma": gamma, "delta": delta}
+    statement = {
+        "method": _BuiltIn("ef21"),
+        "groups": [group._asdict() for group in checked],
+        "gamma": gamma,
+        "delta": delta,
+    }
     return Groups(lower, upper, time.perf_counter() - began, statement)
 
 

@@ -20,7 +20,7 @@ from numpy.typing import ArrayLike
 
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers._traced.graph import Hyper
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import Method, _BuiltIn, get_method
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.theory._letters import units
 from verify_rates.theory._timeline.coins import expected_time
@@ -52,7 +52,7 @@ class Network:
             raise nearest(name, ARGUMENTS, "argument of a network")
         if missing := [name for name in NEEDED if name not in self.given]:
             raise UsageError(f"a network has a compute time, a latency, a bandwidth and a size; give {missing[0]} too.")
-        asked("gd", **{name: value for name, value in self.given.items() if name != "collective"})
+        asked(_BuiltIn("gd"), **{name: value for name, value in self.given.items() if name != "collective"})
         self._rounds: dict[object, LetteredRound | None] = {}
         self._messages: Messages | None = None
         self._random: RandomTimes | None = None
@@ -99,7 +99,7 @@ class Network:
     @property
     def has_many_transfers(self) -> bool:
         """Whether its collective takes seconds to time, for each size of a message."""
-        carried = asked("gd", **self.given).carried
+        carried = asked(_BuiltIn("gd"), **self.given).carried
         return carried is not None and too_long(carried.transfers)
 
     @property

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from types import ModuleType
 
 from verify_rates._support.later import later
+from verify_rates.solvers.method import _BuiltIn
 from verify_rates.theory.claims import Claim, product
 from verify_rates.theory.protocols.evidence import Found
 
@@ -55,7 +56,7 @@ def late_error(
     """Run the step function on the instance, and average ||grad f||^2 at every seventh step of the last quarter."""
     problem = Parabolas(centres)
     history = simulate(
-        method,
+        _BuiltIn(method),
         problem,
         {"gamma": gamma, **hyper},
         steps=round(DURATION / gamma),

@@ -14,9 +14,9 @@ import numpy as np
 from numpy import ndarray
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers.method import get_method
+from verify_rates.solvers.method import _BuiltIn, get_method
 
-METHOD = "streaming_diloco"
+METHOD = _BuiltIn("streaming_diloco")
 FADED = 1e-10  # an impulse response counts as 0 once a whole round of it is this small
 MOST_ROUNDS = 2000  # of an impulse response
 ROUNDING = 1e-20  # of a squared gradient that is 0 in exact arithmetic

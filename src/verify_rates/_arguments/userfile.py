@@ -62,7 +62,7 @@ def load(path: str | Path) -> ModuleType:
         return known[1]
     _LOADED.pop(file, None)
     _forget(sources)
-    methods()  # load the built-in methods first, so that a clash of names is reported at the user's line
+    methods()  # or the built-in methods that the file loads would count as its neighbours
     before = set(sys.modules)
     try:
         module = _run(file)

@@ -32,7 +32,7 @@ from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, methods
 from verify_rates.theory._sums import classes_of
 from verify_rates.theory._symbolic.assumptions.classes import class_names, get_class
-from verify_rates.theory.claims import ORIGINS, OWN, Claim, Paper, claims, collect
+from verify_rates.theory.claims import ORIGINS, OWN, Claim, Paper, _is_about, claims, collect
 
 with later():
     from verify_rates.checks.reports._store import Store, key
@@ -309,8 +309,8 @@ def source_of(thing: Any) -> str:
         return ""
 
 
-def _about(name: str, extra: Iterable[ModuleType]) -> tuple[str, ...]:
-    return tuple(c.id for c in claims(*extra).values() if c.method == name)
+def _about(m: Method, extra: Iterable[ModuleType]) -> tuple[str, ...]:
+    return tuple(c.id for c in claims(*extra).values() if _is_about(c, m))
 
 
 def facts_of_method(m: Method) -> dict[str, str]:
@@ -337,7 +337,7 @@ def facts_of_method(m: Method) -> dict[str, str]:
 def _show_method(m: Method, extra: Iterable[ModuleType]) -> Entry:
     if m.start == ("x",) and "x" not in m.kinds:
         raise m.lacks("x")
-    return Entry("method", m.name, m.doc, facts_of_method(m), readings(m), _about(m.name, extra), source_of(m.step))
+    return Entry("method", m.name, m.doc, facts_of_method(m), readings(m), _about(m, extra), source_of(m.step))
 
 
 def _setting_of(c: Claim) -> str:

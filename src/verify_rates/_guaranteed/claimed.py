@@ -26,7 +26,7 @@ from verify_rates.checks._by_runs.runs import constants_of
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay
-from verify_rates.theory.claims import Claim
+from verify_rates.theory.claims import Claim, _refuse_namesake
 
 MEASURES = ("distance", "function_gap", "grad_norm")  # that a rate bounds
 SAME_RTOL = 1e-9  # of a hyper-parameter that both the claim and the run give
@@ -37,6 +37,7 @@ def require_comparable(claim: Claim, setup: Setup) -> None:
     """UsageError unless the claim is an upper bound on something that a picture of this method's run can show."""
     if claim.method != setup.method.name:
         raise UsageError(f"the claim {claim.id} is not about {setup.method.name}; choose a claim of that method.")
+    _refuse_namesake(claim, setup.method)
     if claim.check or claim.not_checkable or not claim.bound or claim.relation == ">=":
         raise UsageError(f"the claim {claim.id} gives no upper bound on a run; choose one that does.")
     if claim.measure not in MEASURES or claim.take not in ("last", "mean", "best") or claim.initial == "gap_to_last":

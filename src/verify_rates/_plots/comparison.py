@@ -31,7 +31,7 @@ from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.compressors.base import FLOAT_BITS
-from verify_rates.solvers.method import Method, _NameOf, get_method
+from verify_rates.solvers.method import Method, _BuiltIn, _NameOf, get_method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._letters.units import (
     FLOAT_BYTES,
@@ -68,14 +68,19 @@ class Entry(TypedDict):
 
 
 COMPARED: tuple[Entry, ...] = (
-    {"label": "GD", "method": "gd"},
-    {"label": "compressed GD, rand-k", "method": "cgd", "compressor": "randk(k=3, scaled=true)"},
-    {"label": "EF, top-k", "method": "ef_sgd", "compressor": "topk(k=3)"},
-    {"label": "EF21, top-k", "method": "ef21", "compressor": "topk(k=3)"},
-    {"label": "DD-EF, top-k, staleness 2", "method": "dd_ef_sgd", "compressor": "topk(k=3)", "hyper": {"tau": 2}},
-    {"label": "local SGD, H = 8", "method": "local_sgd", "hyper": {"H": 8}},
-    {"label": "ACCO", "method": "acco"},
-    {"label": "gossip on a ring", "method": "gossip_sgd", "topology": "ring"},
+    {"label": "GD", "method": _BuiltIn("gd")},
+    {"label": "compressed GD, rand-k", "method": _BuiltIn("cgd"), "compressor": "randk(k=3, scaled=true)"},
+    {"label": "EF, top-k", "method": _BuiltIn("ef_sgd"), "compressor": "topk(k=3)"},
+    {"label": "EF21, top-k", "method": _BuiltIn("ef21"), "compressor": "topk(k=3)"},
+    {
+        "label": "DD-EF, top-k, staleness 2",
+        "method": _BuiltIn("dd_ef_sgd"),
+        "compressor": "topk(k=3)",
+        "hyper": {"tau": 2},
+    },
+    {"label": "local SGD, H = 8", "method": _BuiltIn("local_sgd"), "hyper": {"H": 8}},
+    {"label": "ACCO", "method": _BuiltIn("acco")},
+    {"label": "gossip on a ring", "method": _BuiltIn("gossip_sgd"), "topology": "ring"},
 )
 
 

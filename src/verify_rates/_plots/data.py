@@ -15,6 +15,7 @@ import numpy as np
 from verify_rates._support.later import later
 from verify_rates._support.plain import difference
 from verify_rates.errors import UsageError
+from verify_rates.solvers.method import _BuiltIn
 
 with later():
     import sympy as sp
@@ -185,20 +186,20 @@ def _lyapunov(
     problem: Any, hyper: dict[str, float], compressor: str, steps: int, seeds: int, engine: str
 ) -> np.ndarray:
     given: dict[str, Any] = {"measures": ("ef_lyapunov",), "every": 1, "engine": engine}
-    values = simulate("ef_sgd", problem, hyper, steps=steps, seeds=seeds, compressor=compressor, **given).values[
-        "ef_lyapunov"
-    ]
+    values = simulate(
+        _BuiltIn("ef_sgd"), problem, hyper, steps=steps, seeds=seeds, compressor=compressor, **given
+    ).values["ef_lyapunov"]
     return values / values[:, :1]
 
 
 # --- time per iteration -----------------------------------------------------------------------------------------------
 
 PACED: tuple[tuple[str, str, dict[str, int], bool], ...] = (
-    ("synchronous SGD", "gd", {}, False),
-    ("compression", "ef_sgd", {}, True),
-    ("staleness 4", "dd_ef_sgd", {"tau": 4}, False),
-    ("both, staleness 1", "dd_ef_sgd", {"tau": 1}, True),
-    ("both, staleness 4", "dd_ef_sgd", {"tau": 4}, True),
+    ("synchronous SGD", _BuiltIn("gd"), {}, False),
+    ("compression", _BuiltIn("ef_sgd"), {}, True),
+    ("staleness 4", _BuiltIn("dd_ef_sgd"), {"tau": 4}, False),
+    ("both, staleness 1", _BuiltIn("dd_ef_sgd"), {"tau": 1}, True),
+    ("both, staleness 4", _BuiltIn("dd_ef_sgd"), {"tau": 4}, True),
 )
 
 
@@ -301,7 +302,7 @@ def data_time_to_accuracy(
             "bandwidth": bandwidth,
             "size": d * base.FLOAT_BITS // 8,
         }
-        return timeline("dd_ef_sgd", {"tau": tau}, bytes_share=share, steps=1, **given).seconds_per_step
+        return timeline(_BuiltIn("dd_ef_sgd"), {"tau": tau}, bytes_share=share, steps=1, **given).seconds_per_step
 
     claim = _claim(STEPS_CLAIM)
     fewest = steps_needed(claim, letters, eps)

@@ -20,7 +20,7 @@ from verify_rates._support.later import later
 from verify_rates._support.threads import one_thread
 from verify_rates.checks._same_code import Code, Identity, difference_from, identity_of, stale_file
 from verify_rates.solvers._own import is_own
-from verify_rates.solvers.method import REGISTRY, Method, get_method, home
+from verify_rates.solvers.method import REGISTRY, Method, _meant_by, get_method, home
 
 with later():
     import numpy as np
@@ -101,7 +101,7 @@ class _Packer(cloudpickle.Pickler):
 
     def reducer_override(self, thing: object) -> tuple[object, ...] | types.NotImplementedType:
         """A method from a file travels by its name, so that its stored theorems are found."""
-        if isinstance(thing, Method) and REGISTRY.get(thing.name) is thing:
+        if isinstance(thing, Method) and (_meant_by(thing.name) or REGISTRY.get(thing.name)) is thing:
             if thing.program.ours:
                 return get_method, (thing.name,)
             if userfile.loaded(home(thing.step)):

@@ -30,6 +30,7 @@ from verify_rates.checks.reports.report import Report
 from verify_rates.checks.reports.result import Result
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
 from verify_rates.solvers._data_paths import paths_in
+from verify_rates.solvers.method import _BuiltIn, _taken_names
 from verify_rates.theory._symbolic.vectors.errors import NoCompressor, NoMixing
 from verify_rates.theory.claims import Claim, claims, collect, papers
 
@@ -231,6 +232,8 @@ def _named_by(pattern: str, known: dict[str, Claim]) -> list[str]:
     of_the_paper = [claim.id for claim in collect(paper)] if paper else []
     with_the_prefix = [claim_id for claim_id in known if f"{claim_id.lower()}.".startswith(f"{name}.")]
     of_the_method = [claim.id for claim in known.values() if name and claim.method.lower() == name]
+    if name in _taken_names():
+        of_the_method = [claim_id for claim_id in of_the_method if not isinstance(known[claim_id].method, _BuiltIn)]
     if named := of_the_paper or with_the_prefix or of_the_method:
         return named
     if paper:

@@ -24,6 +24,7 @@ from typing import NamedTuple
 from verify_rates._arguments import userfile
 from verify_rates.checks.reports._keys import package_digest, versions
 from verify_rates.solvers._traced.outside import PACKAGE, Contents, Slot, module_of, of_library
+from verify_rates.solvers.method import _taken_names
 from verify_rates.theory.claims import Claim, collect
 
 REGISTRIES = {  # a module that has not been imported holds nothing of the user's
@@ -62,6 +63,7 @@ class Identity(NamedTuple):
     places: tuple[Place, ...]
     summaries: list[tuple[str, str]]
     sources: str  # changes with the files of all these
+    taken: frozenset[str]  # the names of built-in methods that stand for the caller's own
 
 
 class _AtPlaces(Contents):
@@ -109,6 +111,7 @@ def identity_of(code: Iterable[Code | types.ModuleType], files: Sequence[str], n
         places=places,
         summaries=_summaries(places, files),
         sources=repr([(file, _stamp(file)) for file in sorted(sources)]),
+        taken=_taken_names(),
     )
 
 
@@ -122,6 +125,8 @@ def difference_from(identity: Identity) -> str:
     for ours, theirs in zip_longest(_summaries(identity.places, identity.files), identity.summaries):
         if ours != theirs:
             return f"{(theirs or ours)[0]} is not what its file makes of it"
+    if others := _taken_names() - identity.taken:
+        return f"earlier work has given the name {min(others)} to another method than the built-in one"
     return ""
 
 

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from functools import cache
 from pathlib import Path
 
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import Method, _BuiltIn, get_method
 from verify_rates.theory._lyapunov.state_theorem.accepted import Refused
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, theorem_of
 
@@ -32,7 +32,7 @@ def stored_theorem(name: str, method: Method | None = None) -> Theorem:
     >>> stored_theorem("gd.nonconvex").complexity
     'O(L F0/eps + L sigma2 F0/(n eps^2))'
     """
-    return _checked(name, method or get_method(name.partition(".")[0]))
+    return _checked(name, method or get_method(_BuiltIn(name.partition(".")[0])))
 
 
 def stored_theorems(method: Method, kind: str) -> Iterator[Theorem]:

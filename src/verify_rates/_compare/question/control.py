@@ -13,11 +13,12 @@ from typing import NamedTuple
 from verify_rates._compare.question.values import as_number
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError, found, nearest
+from verify_rates.solvers.method import _BuiltIn
 
 with later():
     from verify_rates.theory._choose import planner
 
-STEP = "dd_ef_sgd"
+STEP = _BuiltIn("dd_ef_sgd")
 ADAPTIVE, STATIC = "deco_sgd", "deco_static"
 TITLES = {ADAPTIVE: "DeCo-SGD", STATIC: "DeCo's choice for the mean"}
 HINDSIGHT = "Best static choice in hindsight"

@@ -28,9 +28,9 @@ from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._traced.clock import clock_of
 from verify_rates.solvers._traced.graph import Hyper
 from verify_rates.solvers._traits import draws
-from verify_rates.solvers.method import REGISTRY, Method, get_method
+from verify_rates.solvers.method import REGISTRY, Method, _BuiltIn, get_method
 from verify_rates.solvers.oracle import Compressor
-from verify_rates.theory.claims import Claim, claims
+from verify_rates.theory.claims import Claim, _refuse_namesake, claims
 
 MOST_METHODS = 8  # of one figure
 MOST_COMBINATIONS = 64  # of the values that are listed for one method
@@ -196,6 +196,8 @@ def entries_of(
             raise UsageError(f"the claim {claim.id} gives no bound on the runs of a method; choose one that does.")
         if all(entry.method.name != claim.method for entry in methods):
             methods.append(entry_of(getattr(claim.method, "given", claim.method)))
+        for entry in methods:
+            _refuse_namesake(claim, entry.method)
     named, methods = len(methods), _with_static_rivals(methods)
     if named <= MOST_METHODS < len(methods):
         raise UsageError(f"compare takes up to {MOST_METHODS} methods, and the static rivals of DeCo-SGD count too.")
@@ -246,7 +248,7 @@ def entry_of(spec: MethodSpec) -> Entry:
         spec, hyper = spec
     elif isinstance(spec, str) and "=" in spec and not {"(", ":"} & set(spec):
         raise UsageError(f"write {spec} inside its method, as in 'local_sgd(H=8)'.")
-    elif isinstance(spec, str):
+    elif isinstance(spec, str) and not isinstance(spec, _BuiltIn):
         spec, unnamed, hyper = split_spec(spec, "method")
         if unnamed:
             raise UsageError(f"{unnamed[0]!r} of {spec} is not of the form key=value, as in 'local_sgd(H=8)'.")

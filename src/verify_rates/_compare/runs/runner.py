@@ -41,7 +41,7 @@ from verify_rates.solvers._traits import draws
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS, index_bits
 from verify_rates.solvers.compressors.common import TopK
-from verify_rates.solvers.method import Method
+from verify_rates.solvers.method import Method, _BuiltIn
 from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED, STAYS
 from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers
@@ -195,7 +195,7 @@ class Runner:
 
         def at_start() -> list[float]:
             options = {"x0": task.start, "measures": [self.measure], "engine": "numpy"}
-            (values,) = simulate("gd", task.problem, {"gamma": PROBE}, steps=1, **options).values.values()  # type: ignore[arg-type]
+            (values,) = simulate(_BuiltIn("gd"), task.problem, {"gamma": PROBE}, steps=1, **options).values.values()  # type: ignore[arg-type]
             return [values[0, 0]]
 
         return self.kept.get(self.key("first", task), at_start)[0]

@@ -42,13 +42,13 @@ from verify_rates.problems._accumulated import is_noisy
 from verify_rates.solvers._models import method_on
 from verify_rates.solvers._own import is_own
 from verify_rates.solvers._tensors import shapes_of
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import Method, _BuiltIn, get_method
 from verify_rates.theory._letters import units
 from verify_rates.theory._seconds.network import Network
 from verify_rates.theory._timeline.in_letters import entries_of
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
 
-SGD = "gd"
+SGD = _BuiltIn("gd")
 NOISY_WORDS = frozenset({"grad", "grad_pair", "uneven_grad"})
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
 CONTENDS = 1.6  # a choice within this factor of the best on some network may be the best between two

@@ -12,6 +12,7 @@ import numpy as np
 
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError
+from verify_rates.solvers.method import _BuiltIn
 
 with later():
     from scipy.interpolate import PchipInterpolator
@@ -335,9 +336,9 @@ def run(problem: Any, gamma: float, H: int, R: int, seed: int = 0) -> tuple[list
     for i in range(R):
         periods.append(adaptive(H, start, problem.value(x)))
         given = {"gamma": gamma, "H": periods[-1]}
-        x = simulate("local_sgd", problem, given, steps=periods[-1], seed=seed + i, x0=x, engine="numpy").final["x"][0][
-            0
-        ]
+        x = simulate(
+            _BuiltIn("local_sgd"), problem, given, steps=periods[-1], seed=seed + i, x0=x, engine="numpy"
+        ).final["x"][0][0]
         models.append(x)
     return periods, np.array(models)
 
@@ -365,7 +366,7 @@ def sampled_run(graph: str, share: float, gamma: float, steps: int, seed: int, t
             return v - alpha * sum(b * L for b, L in zip(on, Ls, strict=True)) @ v
 
     problem = matcha.noisy_quadratic(seed)
-    plan = make_plan("gossip_sgd", problem, {"gamma": gamma}, steps, topology=graph)
+    plan = make_plan(_BuiltIn("gossip_sgd"), problem, {"gamma": gamma}, steps, topology=graph)
     world, state, found = world_of(plan, (seed, trial)), state_of(plan, plan.start()), []
     world.__class__ = Sampled
     for t in range(steps):

@@ -6,7 +6,8 @@ A user's method goes with it as its graphs.  Reading them calls words and arithm
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import asdict
+from dataclasses import asdict, replace
+from functools import partial
 from typing import NamedTuple, get_type_hints
 
 from verify_rates._support.plain import plain
@@ -15,7 +16,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers import words
 from verify_rates.solvers._traced.graph import DECISIONS, FUNCTIONS, Hyper, State, Untraceable
 from verify_rates.solvers._traced.tracer import WORDS
-from verify_rates.solvers.method import Method, get_method, method, methods
+from verify_rates.solvers.method import Method, _BuiltIn, _catalogue, _is_built_in, _NameOf, get_method, method
 from verify_rates.theory.claims import UNKNOWN_CONSTANTS, Claim, Setting
 
 TEXTS = ("statement", "measure", "take", "relation", "bound", "initial", "source")
@@ -44,7 +45,7 @@ def stated(claim: Claim, point: Json) -> Json | None:
 
 
 def _method_data(own: Method, point: Json) -> Json | str:
-    if own.program.ours:
+    if _is_built_in(own):
         return own.name
     is_whole = {name: hint is int for name, hint in get_type_hints(own.hyper).items()}
     usual = {name: point.get(name, own.hyper._field_defaults.get(name, 1)) for name in own.hyper._fields}
@@ -71,7 +72,7 @@ def claim_of(claim_id: str, data: Json) -> Claim:
     return Claim(
         claim_id,
         texts["statement"],
-        method=get_method(own) if isinstance(own, str) else _method_of(own),
+        method=get_method(_BuiltIn(own)) if isinstance(own, str) else _method_of(own),
         measure=texts["measure"],
         take=texts["take"],
         relation=texts["relation"],
@@ -86,7 +87,7 @@ def claim_of(claim_id: str, data: Json) -> Claim:
     )
 
 
-def _method_of(data: Json) -> Method:
+def _method_of(data: Json) -> Method | str:
     paths = data["paths"]
     if unknown := {op for path in paths for op, _, _ in path["nodes"]} - OPERATIONS:
         raise ValueError(f"its step has the unknown operation {min(unknown)!r}")
@@ -101,9 +102,11 @@ def _method_of(data: Json) -> Method:
         return state(*_followed(paths, s, w, h, t))
 
     step.__module__ = "__main__"  # it is the user's step, and is traced as such
-    if data["name"] in methods() and methods()[data["name"]].program.ours:
-        raise ValueError(f"its step has the name of the built-in method {data['name']}")
-    return method(state=state, hyper=hyper, name=str(data["name"]), start=tuple(data["start"]))(step)
+    name = str(data["name"])
+    register = partial(method, state=state, hyper=hyper, start=tuple(data["start"]))
+    if name in _catalogue():  # opening a file must not change what that name means
+        return _NameOf(replace(register(name=f"{name}_of_a_witness")(step), name=name))
+    return register(name=name)(step)
 
 
 def _followed(paths: Sequence[Json], s: State, w: object, h: Hyper, t: int) -> list[object]:
