@@ -17,39 +17,61 @@ from verify_rates.theory._letters.numbers import number
 from verify_rates.theory.claims import Point
 
 OF_A_VALUE, OF_A_POINT = 1e-14, 1e-13  # relative rounding
+OF_A_STEP = 2e-16  # the share of a point that each step may lose
 OF_A_SUM = 1e-9  # relative error of the solution of a sum: its last move, 1e-13, at the slowest rate that gets there
+LENGTHS = ("distance", "consensus_error", "pair_distance")  # built-in measures that contain no gradient
+GAPS = ("function_gap", "average_gap")
 
 
-def accuracy_on(problem: Oracle, measure: str, value: float, unit: float = 1.0) -> float:
+def accuracy_on(
+    problem: Oracle, measure: str, value: float, unit: float = 1.0, *, start: float = 0.0, steps: int = 0
+) -> float:
     """The absolute accuracy of a measured value, given the uncertainty of x* and f* and the rounding of gradients.
 
-    A user's measure may be a gap, a squared gradient or a squared distance, in a unit of its own.  It is granted the
-    largest of their accuracies.
+    A run of so many steps adds its own rounding, which grows with the norm of its start.  A user's measure may be a
+    gap, a squared gradient or a squared distance, in a unit of its own, or a plain norm.  It is granted the largest of
+    their accuracies.
     """
     value = value / unit
+    size = _size_of_minimiser(problem)
+    drift = OF_A_VALUE * start + OF_A_STEP * steps * max(size, start)
     if hasattr(problem, "terms"):
-        return unit * _accuracy_on_sum(problem, value, measure)
+        return unit * _accuracy_on_sum(problem, value, measure, drift)
     constants = problem.constants
     least_value, most_value = constants.f_star
-    size = _size_of_minimiser(problem)
-    rounding = OF_A_VALUE if constants.x_star is None else OF_A_POINT * size
-    cancelled = OF_A_VALUE * math.sqrt(constants.zeta2_star or 0.0)  # gradients cancel at x*, and their rounding stays
-    error_of_minimiser = rounding
+    rounding = drift + (OF_A_VALUE if constants.x_star is None else OF_A_POINT * size)
+    cancelled = (OF_A_VALUE + OF_A_STEP * steps) * math.sqrt(constants.zeta2_star or 0.0)  # at x*; its rounding stays
+    curvature = constants.L_max if math.isfinite(constants.L_max) else _secant(problem, size)
+    pull = constants.mu if constants.mu > 0 else curvature or 1.0  # a gradient over it is a distance
+    error_of_minimiser = rounding + cancelled / pull
     if constants.mu > 0:
         error_of_minimiser += math.sqrt(2 * max(0.0, most_value - least_value) / constants.mu)
-        error_of_minimiser += cancelled / constants.mu
-    curvature = constants.L_max if math.isfinite(constants.L_max) else _secant(problem, size)
-    accuracies = {
-        "function_gap": most_value - least_value + OF_A_VALUE * max(curvature * size**2, abs(most_value)),
-        "grad_norm": _of_square(value, rounding * constants.L_max + cancelled),
-        "distance": _of_square(value, error_of_minimiser),
-    }
+    of_gap = most_value - least_value + OF_A_VALUE * max(curvature * size**2, abs(most_value))
+    if drift and math.isfinite(constants.L_max):
+        of_gap += _of_square(value, math.sqrt(curvature) * drift + cancelled / math.sqrt(pull))
+    elif drift:  # the minimiser may be a corner
+        of_gap += curvature * (size + drift) * drift
+    error_of_gradient = rounding * constants.L_max + cancelled
+    of_gradient, of_distance = _of_square(value, error_of_gradient), _of_square(value, error_of_minimiser)
     if size_of_gradient := size_of(measure):
-        error = rounding * constants.L_max + cancelled
-        return unit * (accuracies["grad_norm"] + size_of_gradient.largest(error, problem.d))
-    if ":" in measure and not measure.startswith("verify_rates.solvers."):  # a user's or a paper's
-        return unit * max(accuracies.values())
-    return unit * accuracies.get(measure, accuracies["distance"])
+        return unit * (of_gradient + size_of_gradient.largest(error_of_gradient, problem.d))
+    if _is_of_a_user(measure):
+        return max(unit * max(of_gap, of_gradient, of_distance), error_of_gradient, rounding)
+    if ":" in measure and not measure.startswith("verify_rates.solvers."):  # a paper's
+        return unit * max(of_gap, of_gradient, of_distance)
+    known = {"grad_norm": of_gradient} | dict.fromkeys(GAPS, of_gap) | dict.fromkeys(LENGTHS, of_distance)
+    return unit * known.get(measure.rpartition(":")[2], max(of_gradient, of_distance))
+
+
+def rounding_of_gap(problem: Oracle) -> float:
+    """What rounding may change in f(x) - f*, however small that is."""
+    constants = problem.constants
+    sizes = (constants.L_max * _size_of_minimiser(problem) ** 2, *map(abs, constants.f_star))
+    return OF_A_VALUE * max(filter(math.isfinite, sizes), default=0.0)
+
+
+def _is_of_a_user(measure: str) -> bool:
+    return ":" in measure and not measure.startswith("verify_rates.")
 
 
 def _secant(problem: Oracle, size: float) -> float:
@@ -65,12 +87,12 @@ def _secant(problem: Oracle, size: float) -> float:
     except (ArithmeticError, ValueError, UsageError):
         return math.inf
     steepest = float(np.linalg.norm(slopes, axis=-1).max())
-    return max(steepest / size, 1.0) if math.isfinite(steepest) else math.inf
+    return max(steepest, 1.0) / size if math.isfinite(steepest) else math.inf
 
 
 def _of_square(square: float, error: float) -> float:
     """The error of a squared norm, from that of its vector."""
-    return 2 * math.sqrt(max(square, 0.0)) * error + error**2
+    return error * (2 * math.sqrt(max(square, 0.0)) + error)
 
 
 def _size_of_minimiser(problem: Oracle) -> float:
@@ -78,10 +100,10 @@ def _size_of_minimiser(problem: Oracle) -> float:
     return 1.0 if x_star is None else 1 + float(np.linalg.norm(x_star))
 
 
-def _accuracy_on_sum(problem: Oracle, value: float, measure: str) -> float:
+def _accuracy_on_sum(problem: Oracle, value: float, measure: str, drift: float) -> float:
     """The solution of a sum comes from an iteration, so it gets more room than rounding needs."""
     slope = 1.0 if measure == "distance" else max(1.0, slope_of(problem))
-    error = OF_A_SUM * slope * _size_of_minimiser(problem)
+    error = slope * (OF_A_SUM * _size_of_minimiser(problem) + drift)
     least_value, most_value = problem.constants.f_star
     if measure == "distance" or not math.isfinite(least_value):
         return _of_square(value, error)
@@ -99,9 +121,8 @@ def slope_of(problem: Oracle) -> float:
 
 def unit_of(measure: str, size: float, values: Point) -> float:
     """The unit of a user's measure, at least 1: its size over the smallest of F0, R2 and G0."""
-    of_a_user = ":" in measure and not measure.startswith("verify_rates.")
     starts = [values[letter] for letter in ("F0", "R2", "G0") if values.get(letter)]
-    return max(1.0, size / min(starts)) if of_a_user and starts and math.isfinite(size) else 1.0
+    return max(1.0, size / min(starts)) if _is_of_a_user(measure) and starts and math.isfinite(size) else 1.0
 
 
 def negative_by_rounding(bound: str | sp.Expr, values: Point) -> bool:

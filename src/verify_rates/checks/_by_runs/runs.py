@@ -19,7 +19,8 @@ from typing import TypedDict
 import numpy as np
 
 from verify_rates._support.later import later
-from verify_rates.checks._base.accuracy import accuracy_on, slope_of, unit_of
+from verify_rates.checks._base.accuracy import GAPS, accuracy_on, rounding_of_gap, slope_of, unit_of
+from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.control import damage
 from verify_rates.checks._base.ignored import free_names, letters_in_texts, letters_of
 from verify_rates.checks._base.letters import (
@@ -482,13 +483,29 @@ def stays_below(check: Check) -> bool:
 
 def accuracy(made: Point, value: float, unit: float = 1.0) -> float:
     """The absolute accuracy of a value that a recipe measured."""
-    return accuracy_on(problem_of(made["problem"]), made["measure"], value, unit)
+    problem = problem_of(made["problem"])
+    start = float(np.linalg.norm(first_point(made, problem)))
+    return accuracy_on(problem, made["measure"], value, unit, start=start, steps=made.get("steps", 0))
 
 
 def slack_of(plan: Point, values: Point, value: float, size: float) -> float:
     """The absolute accuracy of a measured value.  ``size`` is the measure at the start."""
     unit = unit_of(plan["measure"], max(size, abs(value)), values)
     return accuracy(plan, value, unit) if math.isfinite(value) else 0.0
+
+
+def _slack_of_bound(claim: Claim, plan: Point, values: Values, V0: float | None, bound: float) -> float:
+    """How much the bound changes with the rounding of the initial gap, which is large beside a large f*."""
+    error = rounding_of_gap(problem_of(plan["problem"]))
+    if V0 is not None and plan["initial"] in (*GAPS, "gap_to_last"):
+        V0 += error
+    constant = {name: text for name, text in claim.lets.items() if "t" not in names_in(text)}
+    try:
+        raised = define(replace(claim, lets=constant, when=()), values | {"F0": values["F0"] + error})
+        change = abs(bound_at(claim, raised | {"V0": V0}) - bound)
+    except (NotApplicable, UsageError):  # the bound has no value there
+        return 0.0
+    return change if math.isfinite(change) else 0.0
 
 
 def lowered(values: np.ndarray, slack: float | np.ndarray) -> np.ndarray:
@@ -522,7 +539,7 @@ def _with_its_accuracy(check: Check, mean: float, slack: float) -> Check:
     if math.isinf(slack):
         reason = f"{check.message}, but {NO_ACCURACY}"
         return replace(check, status=reason, message=reason)
-    sure = f"of which only {ratio_text(check.lower, check.bound)} is sure"
+    sure = f"of which only {ratio_text(check.lower, check.bound) if check.lower else 0} is sure"
     return replace(check, message=f"{check.message}, {sure}, since the measure may be off by {slack:.2g}")
 
 
@@ -531,7 +548,7 @@ def measured(claim: Claim, kind: str, point: Point, made: Arguments, values: Val
     trials = execute(made)
     bound = bound_of_run(claim, values, trials["V0"])
     mean = float(np.mean(trials["values"]))
-    slack = slack_of(made, values, mean, trials["size"])
+    slack = slack_of(made, values, mean, trials["size"]) + _slack_of_bound(claim, made, values, trials["V0"], bound)
     safe = lowered(trials["values"], slack)
     runs = "1 run" if made["trials"] == 1 else f"{made['trials']} runs"
     drawn = {"point": dict(point), "seed": made["seed"], "trials": made["trials"]}

@@ -16,6 +16,8 @@ from verify_rates.checks._base.pieces.problem import Small
 from verify_rates.checks._base.pieces.world import Number, Sampling, SideBySide
 from verify_rates.checks._base.records import Measure
 from verify_rates.checks._by_runs.parabolas import needs_start
+from verify_rates.checks._by_runs.plane.premises import OF_ONE_VECTOR
+from verify_rates.checks._by_runs.small.rounding import Watched
 from verify_rates.solvers._engine.arrays import ArrayState
 from verify_rates.solvers._traced.clock import clock_of
 from verify_rates.solvers.measures import get_measure
@@ -35,22 +37,19 @@ class Measured(NamedTuple):
     Attributes
     ----------
     values : one row, or one for each step if the best step counts.  They are NaN if the run left its radius.
-    largest : the largest number that the measure has used, also at the start.
-    blur : of the problems.
+    roundings : the most that rounding has added to them; in a second row, if the measure's summands may cancel.
     paths, single_calls : as the world counts them.
     """
 
     values: ndarray
     V0: ndarray
-    largest: ndarray
-    blur: ndarray
+    roundings: ndarray
     drew: bool
     paths: int
     single_calls: int
 
     def rounding(self, is_signed: bool) -> ndarray:
-        """The most that rounding has added to the values.  A square changes by twice the share of its root."""
-        return ((CANCELLED if is_signed else NEGLIGIBLE) + 2 * self.blur) * self.largest
+        return self.roundings[int(is_signed)]
 
 
 @dataclass(frozen=True)
@@ -97,19 +96,20 @@ class Job:
         values = np.full((max(len(run.values) for run in runs), len(runs)), math.inf)
         for k, run in enumerate(runs):
             values[: len(run.values), k] = run.values[:, 0]
-        _, starts, largest, _, drew, paths, calls = zip(*runs, strict=True)
-        V0, blur = np.concatenate(starts), self.problem.blur
-        return Measured(values, V0, np.concatenate(largest), blur, any(drew), sum(paths), sum(calls))
+        _, starts, roundings, drew, paths, calls = zip(*runs, strict=True)
+        return Measured(values, np.concatenate(starts), np.hstack(roundings), any(drew), sum(paths), sum(calls))
 
 
 class _Run:
     def __init__(self, job: Job, rng: np.random.Generator, cleans: bool) -> None:
         self.job = job
         claim, problem = job.claim, job.problem
-        self.world = SideBySide(problem, rng, claim.setting.terms[0].name, job.sampling, cleans)
+        world = SideBySide if claim.measure in OF_ONE_VECTOR else Watched
+        self.world = world(problem, rng, claim.setting.terms[0].name, job.sampling, cleans)
         self.letters = {name: self._wide(number) for name, number in job.letters.items()}
         self.world.delta = cast(float, self.letters.get("delta", math.nan)) if claim.setting.compressor else 1.0
         self.ends = np.broadcast_to(job.letters["N"], problem.count).astype(int)
+        self.last_read: tuple[ArrayState, NamedTuple]
         self.hints = get_type_hints(job.method.hyper)
         constant = (name for name in job.method.hyper._fields if name not in job.schedules)
         self.constant = {name: self._typed(name, self.letters[name]) for name in constant}
@@ -141,8 +141,13 @@ class _Run:
     def _reader(self, measure: str | Measure) -> Callable[[ArrayState, NamedTuple], ndarray]:
         function = functools.partial(get_measure(measure), **{name: self.letters[name] for name in letters_in(measure)})
         world, count = self.world, self.job.problem.count
+        if isinstance(world, Watched):
+            world.begin(is_new=True)
 
         def read(s: ArrayState, h: NamedTuple) -> ndarray:
+            self.last_read = s, h
+            if isinstance(world, Watched):
+                world.begin()
             world.exact = True
             numbers = np.asarray(function(s, world, h), float)
             world.exact = False
@@ -156,12 +161,25 @@ class _Run:
         if needs_start(claim):
             V0 = self._reader(claim.initial)(*next(self._states()))
         read = self._reader(claim.measure)
-        read(*next(self._states()))  # rounding leaves a share of the start, even if a step has all but cancelled it
+        start = next(self._states())
+        read(*start)  # rounding leaves a share of the start, even if a step has all but cancelled it
         values = self._taken(read)
         stays = world.reach.reshape(problem.d, -1).max(axis=0) <= problem.radius
-        largest = np.broadcast_to(world.largest, world.problem.d)[: problem.count]
         values = np.where(stays, values, math.nan)
-        return Measured(values, V0, largest, problem.blur, world.drew, world.paths, world.single_calls)
+        calls = world.single_calls
+        return Measured(values, V0, self._roundings(read, start), world.drew, world.paths, calls)
+
+    def _roundings(
+        self, read: Callable[[ArrayState, NamedTuple], ndarray], start: tuple[ArrayState, NamedTuple]
+    ) -> ndarray:
+        """A square changes by twice the share of its root."""
+        problem, world = self.job.problem, self.world
+        shares = np.array([[NEGLIGIBLE], [CANCELLED]]) + 2 * problem.blur
+        if not isinstance(world, Watched):
+            return shares * np.broadcast_to(world.largest, world.problem.d)[: problem.count]
+        off = world.off_by(self.job.method, self.last_read[0], self.ends)
+        readings = [functools.partial(read, *state) for state in (start, self.last_read)]
+        return np.array([np.fmax(*(world.rounding(one, share, off) for one in readings)) for share in shares])
 
     def _taken(self, read: Callable[[ArrayState, NamedTuple], ndarray]) -> ndarray:
         take, ends = self.job.claim.take, self.ends
