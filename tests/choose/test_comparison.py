@@ -246,16 +246,30 @@ def test_a_row_names_its_inner_optimiser(noisy, step, hyper, inner):
     assert replace(noisy.safest, step=step, hyper=hyper).cells()[COLUMNS.index("inner")] == inner
 
 
-def test_the_plot_marks_the_answer_in_every_panel(noisy):
+def test_the_plot_is_about_the_network_alone(noisy):
     figure = noisy.plot()
+    assert figure.get_suptitle().splitlines() == str(noisy).splitlines()[:2]
+    assert [axes.get_title() for axes in figure.axes] == [axes.get_title() for axes in noisy.utilisation.plot().axes]
+
+
+def test_the_short_answer_has_no_names_from_the_code(noisy):
+    text = str(noisy)
+    assert all(name in text for name in ("SGD, 1 step of 1 batch per exchange", "Local SGD", "SCAFFOLD", "DiLoCo"))
+    assert not any(name in text for name in ("gd", "diloco", "scaffold", "H =", "B =", "sigma2"))
+    assert "curvature 0.3 to 1, noise variance 1, heterogeneity 0.1 and initial error 1:" in " ".join(text.split())
+
+
+def test_the_detailed_plot_marks_the_answer_in_every_panel(noisy):
+    figure = noisy.plot(details=True)
+    assert all("convex" in axes.get_title() for axes in figure.axes[1:])
     stars = [tuple(line.get_xydata()[0]) for axes in figure.axes for line in axes.lines if line.get_gid() == "answer"]
     answer = noisy.answer
     assert stars == [(answer.H, height) for height in (100 / answer.seconds_per_step, answer.guarantee, answer.run)]
     assert len(figure.legends[0].get_texts()) <= 6
 
 
-def test_the_plot_opens_with_the_advice_of_the_text(noisy):
-    figure, advice = noisy.plot(), noisy.utilisation.advice
+def test_the_detailed_plot_opens_with_the_advice_of_the_text(noisy):
+    figure, advice = noisy.plot(details=True), noisy.utilisation.advice
     first, second, *_ = figure.get_suptitle().splitlines()
     assert first[2:] == str(noisy).splitlines()[0] and "On convex problems" in second
     (ring,) = (line for line in figure.axes[0].lines if line.get_gid() == "advice")
@@ -276,7 +290,7 @@ def test_a_slower_link_asks_for_more_local_steps(few_kinds):
     question = {"compute": 1, "size": "1MB", "bandwidth": "1Tbps", "problem": problem, "over": {"H": [4], "tau": [0]}}
     fast, slow = (vr.decide(latency=latency, **question) for latency in (0, 50))
     assert (fast.fastest.H, slow.fastest.H) == (1, 4)
-    assert "largest that was tried" in slow.details()
+    assert "the comparison stops at 4 local steps (H)" in slow.details()
     gd = next(option for option in slow.options if option.method == "gd")
     run = vr.simulate("gd", problem, {"gamma": gd.run_gamma}, steps=50, measures=("distance",), engine="numpy")
     distances = run.values["distance"][0]

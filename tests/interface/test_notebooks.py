@@ -45,7 +45,7 @@ FINDINGS = {
         r"consistent +draft\.2\.mended",
     ),
     "plan_training": (
-        r"Exchange every \d+ batches",
+        r"every \d+ batches \(\d+ s\), in \d+ bits",
         r"Use diloco with H = 4, B = 4 batches a gradient, 8 bits, overlap",
         "3 workers in Ohio, Tokyo, Frankfurt",
     ),

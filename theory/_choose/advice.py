@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import NamedTuple
 
 LONGEST_ROUND = 32  # batches
 NEARLY = 1.25  # times the shortest round; a harsher way must gain more than this
 FEW_BITS = 4
 
 
-class Way(NamedTuple):
-    """The least number of batches between two exchanges with which the workers are busy."""
+@dataclass(frozen=True)
+class Way:
+    """A way to exchange: the bits of a number, with overlap or not, and the batches between two exchanges."""
 
     bits: int
     overlaps: bool
@@ -42,8 +42,34 @@ class Advice:
     plain_share: float
 
 
+@dataclass(frozen=True)
+class Stage:
+    """A way to exchange, and the share of the time that the workers then spend computing."""
+
+    way: Way
+    share: float
+
+
+@dataclass(frozen=True)
+class Reordering:
+    """What another order of the ring would gain.
+
+    Attributes
+    ----------
+    places : in that order.
+    way : it uses the ring, and keeps the workers busy in that order.
+    batches_as_given : what the same bits and overlap need in the given order.
+    advised_bits : those of the advice in that order.  If they are the way's, the way is that advice.
+    """
+
+    places: tuple[str, ...]
+    way: Way
+    batches_as_given: int
+    advised_bits: int
+
+
 def mildest(ways: Sequence[Way]) -> Way | None:
-    """The way that is advised.
+    """The one that is advised, of ways that have just enough batches to keep the workers busy.
 
     >>> mildest([Way(16, False, 305), Way(16, True, 34), Way(8, True, 18), Way(4, True, 10)])
     Way(bits=8, overlaps=True, batches=18)

@@ -248,7 +248,7 @@ def _network(
             raise UsageError(f"the places have their own {name}; leave it out.")
         link |= of_places
         if not has_own_links:
-            notes.append(f"all links are like the slowest one among the {len(places.names)} places.")
+            notes.append(f"all links are taken to be like the slowest one among the {len(places.names)} places.")
         elif n > 2:
             notes.append(PLACES_ARE_WORKERS)
     for name in sorted({"latency", "bandwidth"} - link.keys()):

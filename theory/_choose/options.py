@@ -10,7 +10,7 @@ assumptions.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field
 from decimal import ROUND_CEILING
 from pathlib import Path
@@ -22,7 +22,7 @@ from verify_rates.theory._choose.layout import TIME_DIGITS, _rounded, as_html, a
 from verify_rates.theory._choose.layout import duration as duration
 from verify_rates.theory._choose.pace import TWICE_ROUNDED
 from verify_rates.theory._choose.rows import ROUNDED, Compression
-from verify_rates.theory._choose.utilisation import Utilisation, percent
+from verify_rates.theory._choose.utilisation import LARGEST_ONLY, Utilisation, in_batches, percent
 from verify_rates.theory._letters.told import Told
 from verify_rates.theory._letters.units import FLOAT_BYTES
 from verify_rates.theory._symbolic.vectors.hints import Hint
@@ -47,7 +47,14 @@ KNOWN_OUTER_STEPS = frozenset(
     {"gd", "local_sgd", "scaffold", "fedavg", "slowmo", "co2", "outer_nesterov", "muloco"}
     | {"diloco", "streaming_diloco", "hierarchical_diloco"}
 )
-BUILT_IN = frozenset({"gd", "local_sgd", "scaffold", "diloco", "streaming_diloco"})  # they join every plan
+PLAIN_NAMES = {
+    "gd": "SGD",
+    "local_sgd": "Local SGD",
+    "scaffold": "SCAFFOLD",
+    "diloco": "DiLoCo",
+    "streaming_diloco": "Streaming DiLoCo",
+}
+BUILT_IN = frozenset(PLAIN_NAMES)  # they join every plan
 WITH_OUTER_OPTIMISER = frozenset({"local_sgd", "diloco", "streaming_diloco", "outer_nesterov", "muloco"})
 # Outer rates and momenta for neural networks.  docs/findings/outer.md has the runs from which they come.
 USUAL_OUTER = (0.7, 0.9)
@@ -158,6 +165,21 @@ class Option:
     def _batches(self) -> str:
         return f", B = {self.B} batches a gradient" if self.B > 1 else ""
 
+    @property
+    def _plain_name(self) -> str:
+        """Local SGD with one step is SGD."""
+        return PLAIN_NAMES.get("gd" if (self.method, self.H) == ("local_sgd", 1) else self.method, self.method)
+
+    def _in_words(self, message: str) -> str:
+        """Without letters.  A method that the user has added keeps them, since its rounds may be of any kind."""
+        if self.method not in BUILT_IN:
+            return self._advice(message)
+        steps = f"{self.H} step{'s' * (self.H > 1)} of {in_batches(self.B)} per exchange"
+        sent = f"the {LARGEST_ONLY} only" if message == Compression.TOP_K else f"in {message}"
+        overlap = "with overlap" if self.tau else "without overlap"
+        rounds = f" of {self.tau} rounds" * (self.tau > 1 and not self._is_streamed)
+        return f"{self._plain_name}, {steps}, {sent}, {overlap}{rounds}"
+
     def _advice(self, message: str) -> str:
         overlap = {0: "no overlap", 1: "overlap"}.get(self.tau, f"overlap of {self.tau} rounds")
         parts = [f"H = {self.H}{self._batches}", message, "overlap" if self._is_streamed else overlap]
@@ -255,9 +277,12 @@ class Decision(Told):
         named = {"answer": self.answer, "fastest": self.fastest, "safest": self.safest}
         return asdict(self) | {name: option and asdict(option) for name, option in named.items()}
 
-    def plot(self, path: str | Path | None = None) -> Figure:
-        """The share of computing, guarantees and runs against H; also written to ``path`` if given."""
-        return views.figure(self, path)
+    def plot(self, path: str | Path | None = None, *, details: bool = False) -> Figure:
+        """The advice for the network as a picture; also written to ``path`` if given.
+
+        With ``details``, it shows the guarantees and the runs on convex problems against H instead.
+        """
+        return views.figure(self, path, details=details)
 
     def __str__(self) -> str:
         """The short answer: the advice for the network, and then the methods on convex problems."""
@@ -297,28 +322,32 @@ class Decision(Told):
         answer, safest = self.answer, self.safest
         if safest is None or safest.guarantee is None:
             yield wrapped(f"No option has a guarantee here: {answer.why}.")
-            yield wrapped(f"The fastest run on a convex problem is that of {answer._advice(self._message)}.")
+            yield wrapped(f"The fastest run on a convex problem is that of {answer._in_words(self._message)}.")
             return
         best = {option.method: option for option in reversed(self.recommended) if option.method != answer.method}
         wanted = sorted(best.values(), key=lambda o: (o.method in BUILT_IN, o.method != "gd", o.guarantee or math.inf))
         shown = dict.fromkeys([answer, safest, *(o for o in wanted[:most] if o.guarantee or o.method not in BUILT_IN)])
-        yield f"Proved time, relative to the best, to {self.inputs['target']:g} of the first squared distance D,"
-        yield wrapped(f"on convex problems with {self._constants}:")
+        mu, L, sigma2, zeta2, D = map(self._constant, ("mu", "L", "sigma2", "zeta2_star", "D"))
+        target = f"{100 * self.inputs['target']:g} %"
+        yield wrapped(
+            f"For comparison, proved times on convex problems to cut the squared error to {target} (the best is 1), "
+            f"with curvature {mu} to {L}, noise variance {sigma2}, heterogeneity {zeta2} and initial error {D}:"
+        )
         for option in sorted(shown, key=lambda o: o.guarantee or math.inf):
             ratio = option.guarantee and _rounded(option.guarantee / safest.guarantee, ROUND_CEILING, TIME_DIGITS)
-            setting = option._advice(option._message(self._bits))
+            setting = option._in_words(option._message(self._bits))
             yield wrapped(setting if ratio else f"{option.method}: {option.why}", f"  {ratio or 'none':<5} ")
 
     def _caveats(self) -> Iterator[str]:
-        subject = self.answer.label if self.answer != self.safest else "the best one"
-        if warning := " ".join(map(str.strip, self._warning(subject, "a harder problem"))):
+        subject = "the best one" if self.answer == self.safest else f"{self.answer._in_words(self._message)},"
+        if warning := " ".join(map(str.strip, self._warning(subject, "a harder problem", Option._in_words))):
             yield warning
         advice = self.utilisation and self.utilisation.advice
-        yield "A neural network needs other numbers of steps, so check by a short run."
+        yield "Nothing here says how many steps a neural network needs, so test the advice in a short training run."
         if advice and advice.overlaps:
-            pairs = " and ".join(map(_outer_step, OUTER_IF_LATE))
+            pairs = " or ".join(map(_outer_step, OUTER_IF_LATE))
             usual = _outer_step(USUAL_OUTER)
-            yield f"Try the outer rate/momentum {pairs}. With overlap, the usual {usual} can diverge."
+            yield f"With overlap, DiLoCo can diverge at its usual outer rate/momentum {usual}; try {pairs}."
         yield from self._at_the_edge()
         minor = (TOP_K_VALUES.format(self._bits), PLACES_ARE_WORKERS)
         yield from (f"Note: {note}" for note in self.notes if note not in minor)
@@ -369,10 +398,10 @@ class Decision(Told):
             yield "  This is plain SGD: local steps, compression and overlap do not pay here."
         elif answer.H == 1 and any(o.H > 1 for o in self.options if o.method == answer.method):
             yield "  Local steps do not pay here: the best H is 1."
-        yield from self._warning("it", "the harder problem below")
+        yield from self._warning("it", "the harder problem below", Option._advice)
         yield from self._on_neural_networks()
 
-    def _warning(self, subject: str, problem: str) -> Iterator[str]:
+    def _warning(self, subject: str, problem: str, describe: Callable[[Option, str], str]) -> Iterator[str]:
         """If the answer has no guarantee on the harder problem."""
         if_harder = {setting.option: setting.nearness[-1] for setting in self.to_try}
         if self.answer not in if_harder or if_harder[self.answer]:
@@ -384,7 +413,7 @@ class Decision(Told):
             yield f"{warning}, nor for its rivals."
         else:
             yield f"{warning}. If yours may be that hard,"
-            yield f"    use {safer._advice(safer._message(self._bits))}."
+            yield f"    use {describe(safer, safer._message(self._bits))}."
 
     def _on_neural_networks(self) -> Iterator[str]:
         answer = self.answer
@@ -429,14 +458,17 @@ class Decision(Told):
             yield f"  Easier ({easier}), harder ({harder}): the guarantee over the best of {self.compared} rows there."
         yield from _reasons(shown)
 
+    def _constant(self, name: str) -> str:
+        """Empty if it is not known."""
+        value = self.inputs.get(name)
+        if not isinstance(value, (int, float)):
+            return ""
+        return _rounded(value, ROUND_CEILING, CONSTANT_DIGITS)  # a larger D only helps
+
     @property
     def _constants(self) -> str:
-        constants = {name: self.inputs.get(name) for name in ("L", "mu", "sigma2", "zeta2_star", "D")}
-        return ", ".join(
-            f"{name} = {_rounded(value, ROUND_CEILING, CONSTANT_DIGITS)}"  # a larger D only helps
-            for name, value in constants.items()
-            if isinstance(value, (int, float))
-        )
+        names = ("L", "mu", "sigma2", "zeta2_star", "D")
+        return ", ".join(f"{name} = {value}" for name in names if (value := self._constant(name)))
 
     def _assumptions(self) -> Iterator[str]:
         inputs, answer = self.inputs, self.answer
@@ -463,10 +495,10 @@ class Decision(Told):
     def _at_the_edge(self) -> Iterator[str]:
         inputs, answer = self.inputs, self.answer
         if len(inputs.get("B", ())) > 1 and inputs["B"][-1] == answer.B:
-            yield f"Note: B = {answer.B} is the largest that was tried; a larger one may be faster."
+            yield f"Note: the comparison stops at {in_batches(answer.B)} per step (B); more may be faster."
         longest = max(*inputs["H"], *(option.H for option in self.options if option.kind == answer.kind))
         if longest in (answer.H, (self.safest or answer).H):
-            yield f"Note: H = {longest} is the largest that was tried; a larger one may be faster."
+            yield f"Note: the comparison stops at {longest} local step{'s' * (longest > 1)} (H); more may be faster."
 
 
 def _outer_step(rate_and_momentum: tuple[float, float]) -> str:

@@ -18,6 +18,7 @@ FIGURES = {
     "SharedTimeLine": "gantt.figure_of_shared",
     "TimeLine": "gantt.figure_of",
     "Trace": "links.trace_figure",
+    "Utilisation": "advice.advice_figure",
 }
 PAGES = {
     "AlongTrace": "gantt.page_of_run",

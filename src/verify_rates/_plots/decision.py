@@ -11,10 +11,11 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
+from verify_rates._plots.advice import advice_figure
 from verify_rates._plots.canvas import new_figure, save
 from verify_rates._support.plain import no_formula
 from verify_rates.theory._choose.options import Decision, Option
-from verify_rates.theory._choose.utilisation import Utilisation, _in_words
+from verify_rates.theory._choose.utilisation import Utilisation
 
 MAX_NAMED = 5  # kinds in the legend; the others are grey
 MARKERS = "os^vD"
@@ -30,7 +31,15 @@ MESSAGE_COLOURS = ("0.1", "#8c510a", "#01665e", "#762a83", "#c51b7d")
 Seconds = Callable[[Option], float | None]
 
 
-def decision_figure(decision: Decision, path: str | Path | None = None) -> Figure:
+def decision_figure(decision: Decision, path: str | Path | None = None, *, details: bool = False) -> Figure:
+    """The advice for the network.  With ``details``, or if there is no advice, the methods on convex problems."""
+    shares = decision.utilisation
+    figure = advice_figure(shares) if shares and shares.advice and not details else _on_convex_problems(decision)
+    save(figure, path, decision.inputs)
+    return figure
+
+
+def _on_convex_problems(decision: Decision) -> Figure:
     """The share of computing, guarantees and runs against H.
 
     A ring marks the advice for the network, and in each panel a star marks the answer for convex problems.
@@ -45,16 +54,15 @@ def decision_figure(decision: Decision, path: str | Path | None = None) -> Figur
         _star(panels[0], batches, 100 * decision._computing(decision.answer))
         if advice := decision.utilisation.advice:
             panels[0].plot(advice.batches, 100 * advice.share, "ko", markersize=14, fillstyle="none", gid="advice")
-            title.insert(0, f"\N{WHITE CIRCLE} {next(_in_words(advice))}")
+            title.insert(0, f"\N{WHITE CIRCLE} {next(decision.utilisation._sentences())}")
         if decision.answer.B > 1:
             panels[0].set_xlabel("batches in a round, H B")
-    _panel(panels[-2], decision, named, lambda option: option.guarantee, "Guarantee")
-    _panel(panels[-1], decision, named, lambda option: option.run, "Run on the small problem")
+    _panel(panels[-2], decision, named, lambda option: option.guarantee, "Guarantee on convex problems")
+    _panel(panels[-1], decision, named, lambda option: option.run, "Run on a small convex problem")
     handles = [Line2D([], [], color=f"C{k}", marker=MARKERS[k], label=no_formula(kind)) for k, kind in enumerate(named)]
     handles.append(Line2D([], [], color=GREY, marker=".", label="other methods"))
     figure.legend(handles=handles, loc="outside lower right", ncols=3, fontsize=9, frameon=False)
     figure.suptitle(no_formula("\n".join(textwrap.fill(line, TITLE_WIDTH) for line in title)), fontsize=11)
-    save(figure, path, decision.inputs)
     return figure
 
 

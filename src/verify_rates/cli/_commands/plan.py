@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from pathlib import Path
 from types import ModuleType
 
@@ -26,6 +27,7 @@ with later():
     from verify_rates.theory._choose import door
     from verify_rates.theory._choose.options import Decision
     from verify_rates.theory._choose.planner import Plan
+    from verify_rates.theory._choose.utilisation import Utilisation
 
 OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 
@@ -71,7 +73,12 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 )
 @click.option("--compressor", help="With METHOD: topk (the default) or randk, of which k = delta*d entries are kept.")
 @click.option("--collective", metavar="SPEC", help="What carries out an average among the n workers, as ring.")
-@click.option("--plot", type=PICTURE, metavar="FILE", help="Seconds to accuracy as a picture (PDF or PNG).")
+@click.option(
+    "--plot",
+    type=PICTURE,
+    metavar="FILE",
+    help="The advice as a picture (PDF or PNG); with --details or METHOD, the times to the target.",
+)
 @click.option(
     "--sensitivity",
     type=Output(picture=True, data=True),
@@ -105,7 +112,7 @@ def plan(
                 "--letter, --claim, --compressor and --sensitivity are about one method; name it, as in plan dd_ef_sgd."
             )
         options |= network_with_places(measured, latency=latency, bandwidth=bandwidth)
-        early = None if as_json or details else lambda shares: click.echo(f"{shares}\n")
+        early = None if details else partial(_at_once, plot=plot, as_json=as_json)
         answer = door.plan(size=size, methods=_joining(joining, modules), early=early, **options)
     else:
         options |= network(measured, None, latency=latency, bandwidth=bandwidth)
@@ -116,7 +123,9 @@ def plan(
                 "the plan of one method needs --target, and takes its workers from --problem or --letter n=4."
             )
         answer = door.plan(method, size=size, letters=hyper(letters), **options)
-    if plot:
+    if plot and isinstance(answer, Decision):
+        answer.plot(plot, details=details)  # the early picture lacks the plan's inputs in its metadata
+    elif plot:
         answer.plot(plot)
     click.echo(answer.to_json(indent=1) if as_json else in_shell(_text(answer, details)))
     if sensitivity:
@@ -126,6 +135,14 @@ def plan(
         else:
             survey.plot(sensitivity)
         click.echo(str(survey) if details else in_columns(str(survey)), err=as_json)
+
+
+def _at_once(shares: Utilisation, plot: str | None, as_json: bool) -> None:
+    """The advice and its picture do not wait for the proofs."""
+    if not as_json:
+        click.echo(f"{shares}\n")
+    if plot and shares.advice:
+        shares.plot(plot)
 
 
 def _text(answer: Decision | Plan, details: bool) -> str:
