@@ -24,6 +24,7 @@ class Account(NamedTuple):
     rows: int | None = None  # that were used
     features: int | None = None
     ids: frozenset[object] = frozenset()  # of the clients, as the data spell them
+    likely_ids: tuple[str, ...] = ()  # features that look like ids, as the option drop names them
 
     def beside(self, *others: Account) -> Account:
         """With the sentences of the others, each once."""
@@ -31,6 +32,7 @@ class Account(NamedTuple):
         return self._replace(
             left_out=tuple(dict.fromkeys(chain.from_iterable(one.left_out for one in accounts))),
             warnings=tuple(dict.fromkeys(chain.from_iterable(one.warnings for one in accounts))),
+            likely_ids=tuple(dict.fromkeys(chain.from_iterable(one.likely_ids for one in accounts))),
         )
 
     def warning(self, *sentences: str) -> Account:

@@ -11,7 +11,7 @@ import numpy as np
 from verify_rates._support.later import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.account import Account, listed, of_clients
-from verify_rates.problems._data.categories import HAS_VALUE
+from verify_rates.problems._data.categories import Words
 from verify_rates.problems._data.formats import as_labels, as_numbers, is_table
 from verify_rates.problems._data.tables import Samples
 from verify_rates.solvers._data_paths import natural_order
@@ -20,6 +20,7 @@ with later():
     from scipy import sparse
 
 NEEDS_CLIENTS = "shards=client needs data by client: one file for each, or a table given as 'FILE(client=COLUMN)'."
+USUAL_ROWS = 20  # beside clients with so many rows, one with a single row may be a typo
 
 
 def by_client(given: object) -> dict[str, object]:
@@ -55,9 +56,8 @@ def joined(parts: Mapping[str, Samples]) -> Samples:
     """The samples of all parts.  A part is one client, unless it names its clients itself."""
     for source in (source for source, part in parts.items() if not len(part.y)):
         raise UsageError(f"{source} has no samples; leave it out.")
-    indicators = sorted({name for part in parts.values() for name in part.indicators})
-    parts = {source: _with_all(indicators, part) for source, part in parts.items()}
     first_source, first = next(iter(parts.items()))
+    words = _joined_words(parts)
     rows = [_aligned(source, part, first_source, first) for source, part in parts.items()]
     A = sparse.vstack(list(map(sparse.csr_array, rows)), "csr") if any(map(sparse.issparse, rows)) else np.vstack(rows)
     classes = sorted({name for part in parts.values() for name in part.classes})
@@ -78,18 +78,24 @@ def joined(parts: Mapping[str, Samples]) -> Samples:
             f"all {len(parts)} files or tables have rows of {named}; equal ids count as one client"
         )
     return first._replace(
-        A=A, y=np.concatenate(y), classes=tuple(classes), clients=np.concatenate(clients), account=account
+        A=A, y=np.concatenate(y), classes=tuple(classes), clients=np.concatenate(clients), account=account, words=words
     )
 
 
-def _with_all(indicators: Sequence[str], part: Samples) -> Samples:
-    """With a column of zeros for each word that only other parts have in one of its columns of categories."""
-    own = {name.partition(HAS_VALUE)[0] for name in part.indicators}
-    lacking = [name for name in indicators if name not in part.indicators and name.partition(HAS_VALUE)[0] in own]
-    if not lacking:
-        return part
-    A = np.hstack([part.A, np.zeros((len(part.y), len(lacking)))])
-    return part._replace(A=A, columns=(*part.columns, *lacking), account=part.account._replace(features=A.shape[1]))
+def _joined_words(parts: Mapping[str, Samples]) -> tuple[Words, ...]:
+    """The columns of words, with the cells of all parts.  They keep the order of the first part."""
+    (first_source, first), *others = parts.items()
+    cells = [list(column.cells) for column in first.words]
+    names = [column.name for column in first.words]
+    for source, part in others:
+        own = [column.name for column in part.words]
+        for name in (Counter(names) - Counter(own)) + (Counter(own) - Counter(names)):
+            raise UsageError(
+                f"only one of {first_source} and {source} has a column {name!r} of words; all need the same features."
+            )
+        for place, own_place in zip(np.argsort(names, kind="stable"), np.argsort(own, kind="stable"), strict=True):
+            cells[place] += part.words[own_place].cells
+    return tuple(column._replace(cells=each) for column, each in zip(first.words, cells, strict=True))
 
 
 def _aligned(source: str, part: Samples, first_source: str, first: Samples) -> np.ndarray:
@@ -138,6 +144,16 @@ def alike(ids: Iterable[object]) -> list[str]:
         return []
     others = f" ({len(doubtful)} such cases)" * (len(doubtful) > 1)
     return [f"{doubtful[0][0]!r} and {doubtful[0][1]!r} are two clients; if they are one, spell them alike{others}"]
+
+
+def lone(clients: np.ndarray) -> list[str]:
+    """A warning if a client has a single row, while most have many.  A typo would become a worker of full weight."""
+    sizes = Counter(clients.tolist())
+    names = [repr(name) for name, size in sizes.items() if size == 1]
+    if not names or np.median(list(sizes.values())) < USUAL_ROWS:
+        return []
+    are = "is a client" if len(names) == 1 else "are clients"
+    return [f"{listed(names)} {are} with only one row; check the spelling"]
 
 
 def rows_of_workers(clients: np.ndarray, count: int, n: int) -> list[np.ndarray]:

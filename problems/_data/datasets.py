@@ -6,7 +6,8 @@ import hashlib
 import logging
 import math
 import os
-from collections.abc import Iterable
+import shlex
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from importlib.util import find_spec
@@ -18,7 +19,8 @@ from verify_rates._support.later import later
 from verify_rates._support.textfiles import Text, decode, plain_text
 from verify_rates.errors import UsageError, found, nearest
 from verify_rates.problems._data.account import MOST_NAMED, Account, account_of
-from verify_rates.problems._data.clients import alike, by_client, joined, numbered_clients, of_pair
+from verify_rates.problems._data.categories import categories_of
+from verify_rates.problems._data.clients import alike, by_client, joined, lone, numbered_clients, of_pair
 from verify_rates.problems._data.features import of_raw_columns, standardised, with_ones
 from verify_rates.problems._data.files import PACKED as PACKED
 from verify_rates.problems._data.files import text_bytes, unpacked
@@ -72,6 +74,8 @@ class Dataset:
     account : the parts of the data that were left out, and the warnings of the reader.
     scaling : what was done to the features, in words; "" if nothing.
     has_intercept : whether a last column of ones was added.
+    categories : the columns of words, which have become a feature for each word.
+    as_standardised : how the user would give these files with standardised features; "" for other data.
     """
 
     name: str
@@ -89,6 +93,8 @@ class Dataset:
     scaling: str = ""
     has_intercept: bool = False
     _told: set[str] = field(default_factory=set, repr=False)
+    categories: tuple[str, ...] = ()
+    as_standardised: str = ""
 
     @property
     def client_count(self) -> int:
@@ -113,8 +119,9 @@ class Dataset:
         is_meant = self.scaling or self.binary or self.name in EMBEDDED
         if is_meant or not (raw := of_raw_columns(self.A, self.columns)):
             return self.account.warnings
-        options = "standardise=true, intercept=true"
-        advice = f"give the data as 'FILE({options})'" if self.sha256 else f"give the problem the options {options}"
+        advice = "give the problem the options standardise=true, intercept=true"
+        if self.as_standardised:
+            advice = f"give the data as {shlex.quote(self.as_standardised)}"
         return (*self.account.warnings, f"{raw}; {advice}")
 
     def tell(self, warnings: Iterable[str]) -> None:
@@ -250,12 +257,31 @@ def get_data(
     if path not in EMBEDDED and (files := files_in(data) or ([] if path is None else [path])):
         name = path or (files[0] if len(files) == 1 else f"{len(files)} files")
         of_files = account_of_files(data, files)
-        question = repr([name, options, of_files])
-        read = _last.get(question, files, lambda: _finished(_of_files(name, files, options, of_files), options))
+
+        def from_the_files() -> Dataset:
+            made = _finished(_of_files(name, files, options, of_files), options)
+            ids = made.account.likely_ids if drop is None else ()  # else the problem says what is dropped
+            return replace(made, as_standardised=_as_standardised(path or files[0], written, ids))
+
+        read = _last.get(repr([name, options, written, of_files]), files, from_the_files)
     else:
         read = _finished(_read(data, path, options), options)
     read.tell(read.account.warnings)
     return read
+
+
+def _as_standardised(path: str, written: Mapping[str, object], ids: Iterable[str]) -> str:
+    """With the options that were written, so that it can be pasted.  Features that look like ids are dropped too.
+
+    >>> _as_standardised("loans.csv", {"label": "paid", "drop": "note"}, ["loan_id"])
+    'loans.csv(label=paid, drop=note|loan_id, standardise=true, intercept=true)'
+    """
+    options = {key: value for key, value in written.items() if value is not None}
+    if plain := [name for name in ids if set(name).isdisjoint(",|()[]")]:
+        options["drop"] = "|".join(map(str, [options["drop"], *plain] if "drop" in options else plain))
+    options |= {"standardise": True, "intercept": True}
+    texts = (f"{key}={str(value).lower() if isinstance(value, bool) else value}" for key, value in options.items())
+    return f"{path}({', '.join(texts)})"
 
 
 def _size(read: Dataset) -> int:
@@ -301,15 +327,34 @@ def _in_memory(source: str, given: object, options: _Options) -> Samples:
 
 def _as_dataset(name: str, samples: Samples, checksum: str = "") -> Dataset:
     """Every reader ends here, where its account is held against what it has made."""
+    clients, in_words = numbered_clients(samples), tuple(column.name for column in samples.words)
+    samples = _with_categories(name, samples, has_clients=clients is not None)
+    account = samples.account
     read = dataset(name, samples.A, samples.y, samples.how, checksum)
-    clients, account = numbered_clients(samples), samples.account
     only_names_rows = clients is None and samples.clients is not None
     read = replace(read, classes=samples.classes, clients=clients, label=samples.label, columns=samples.columns)
     rows, features = read.A.shape
     account.require(name, rows, features, clients=len(read.y) if only_names_rows else read.client_count)
-    doubts = alike(account.ids) if samples.client_column and not only_names_rows else []
+    doubts = []
+    if samples.client_column and samples.clients is not None and not only_names_rows:
+        doubts = alike(account.ids) or lone(samples.clients)
     account = account.warning(*doubts)._replace(ids=frozenset())
-    return replace(read, client_column=samples.client_column, account=account)
+    return replace(read, client_column=samples.client_column, account=account, categories=in_words)
+
+
+def _with_categories(source: str, samples: Samples, has_clients: bool) -> Samples:
+    """Its columns of words become features, after all others."""
+    if not samples.words:
+        return samples
+    made = [categories_of(source, column, has_clients) for column in samples.words]
+    names = [name for one in made for name in one.names]
+    account = samples.account.warning(*(warning for one in made for warning in one.warnings))
+    return samples._replace(
+        A=np.hstack([samples.A, *(one.block for one in made)]),
+        columns=(*samples.columns, *names) if len(samples.columns) == samples.A.shape[1] else (),
+        account=account._replace(features=(account.features or 0) + len(names)),
+        words=(),
+    )
 
 
 def _digits() -> tuple[np.ndarray, np.ndarray]:
@@ -371,7 +416,8 @@ def _of_files(name: str, paths: list[str], options: _Options, of_files: Account)
 
 def _of_partition(partition: dict[str, str], part: Samples, options: _Options) -> Account:
     """Only tables take the names of their folders as columns."""
-    used = [*part.columns, part.label, part.client_column, *each_of(options.drop, partition)] if partition else []
+    features = [*part.columns, *(column.name for column in part.words)]
+    used = [*features, part.label, part.client_column, *each_of(options.drop, partition)] if partition else []
     return account_of((f"the folder name {key}=" for key in partition), (f"the folder name {key}=" for key in used))
 
 

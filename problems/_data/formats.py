@@ -22,7 +22,7 @@ from verify_rates._support.limits import require_memory
 from verify_rates._support.textfiles import decode
 from verify_rates.errors import UsageError, found
 from verify_rates.problems._data.account import DROPPED, Account, account_of
-from verify_rates.problems._data.categories import categories_of
+from verify_rates.problems._data.categories import Words, has_words, is_word
 from verify_rates.problems._data.files import NO_PICKLES, ZIP
 from verify_rates.problems._data.table_columns import (
     CLIENT_NAME,
@@ -207,29 +207,36 @@ def _of_parts(source: str, parts: Sequence[_Part], chosen: Chosen) -> Samples:
     if not len(arrays[0]) or not roles.features:
         raise UsageError(f"{source} has no {'samples' if roles.features else 'features'}.")
     texts = [j for j in roles.features if parts[j].kind == "column" and arrays[j].dtype.kind in "OU"]
-    in_words = {j: one for j in texts if (one := categories_of(names[j], arrays[j].tolist(), chosen.client))}
+    in_words = [j for j in texts if arrays[j].ndim == 1 and has_words(arrays[j].tolist())]
+    words = tuple(Words(names[j], _words(source, parts[j]), chosen.client is None) for j in in_words)
     numeric = [j for j in roles.features if j not in in_words]
     blocks = [as_numbers(f"{names[j]!r} of {source}", arrays[j], _way_out(parts[j])) for j in numeric]
-    indicators = tuple(name for one in in_words.values() for name in one.names)
-    A = np.hstack([*blocks, *(one.block for one in in_words.values())])
+    A = np.hstack([np.empty((len(arrays[0]), 0)), *blocks])
     y, classes = as_labels(source, arrays[roles.label])
-    features = (*(names[j] for j in numeric), *indicators) if A.shape[1] == len(numeric) + len(indicators) else ()
+    features = tuple(names[j] for j in numeric) if A.shape[1] == len(numeric) else ()
     distinct = [j for j in roles.row_names if not names[j] or len(set(map(str, arrays[j]))) == len(y)]
     account = account_of_columns(list(map(str, parts)), roles, distinct)
     single = [(names[j], block) for j, block in zip(numeric, blocks, strict=True) if block.shape[1] == 1]
-    account = account.warning(
-        *(doubt for name, block in single for doubt in doubts_about([name], block, chosen.client))
-    )
-    account = account.warning(*(one.warning for one in in_words.values()))
-    account = account._replace(rows=len(arrays[0]), features=sum(block.shape[1] for block in blocks) + len(indicators))
+    account = account.beside(*(doubts_about([name], block, chosen.client) for name, block in single))
+    account = account._replace(rows=len(arrays[0]), features=sum(block.shape[1] for block in blocks))
     samples = Samples(A, y, classes, "arrays, features as they are", names[roles.label], features, account=account)
-    samples = samples._replace(indicators=indicators if features else ())
+    samples = samples._replace(words=words)
     if roles.client is None:
         return samples
     clients = _without_gaps(f"the client in {source}", arrays[roles.client])
     ids = frozenset(str(_as_text(one)) for one in arrays[roles.client].ravel().tolist())
     clients = np.array([str(one) for one in clients.tolist()], object)
     return samples._replace(clients=clients, client_column=names[roles.client], account=account._replace(ids=ids))
+
+
+def _words(source: str, part: _Part) -> list[str]:
+    cells = part.values.tolist()
+    for row, cell in ((row, cell) for row, cell in enumerate(cells, start=1) if not is_word(cell)):
+        raise UsageError(
+            f"{part.name!r} of {source} is {cell!r:.60} in row {row}; "
+            f"it must have a word that begins with a letter in every row{_way_out(part)}."
+        )
+    return cells
 
 
 def _way_out(part: _Part) -> str:

@@ -14,6 +14,7 @@ import numpy as np
 
 from verify_rates._support.limits import require_memory
 from verify_rates.errors import UsageError
+from verify_rates.problems._data.account import listed
 from verify_rates.problems._data.clients import NEEDS_CLIENTS, held_by, rows_of_workers
 from verify_rates.problems._data.datasets import EMBEDDED, Dataset, get_data
 from verify_rates.problems._data.shards import SHARDS, shard
@@ -150,6 +151,8 @@ class Sharded(Family):
             label = f" and the label {found.label!r}" if found.label else ""
             features = found.A.shape[1] - found.has_intercept
             parts.append(f"with {features} feature{'s' * (features > 1)}{label}")
+        if found.categories:
+            parts.append(f"with a feature of 0 or 1 for each word of {listed(list(map(repr, found.categories)))}")
         parts += [f"the features {found.scaling}"] * bool(found.scaling) + ["with an intercept"] * found.has_intercept
         if found.client_column:
             parts.append(f"{'split by' if self.shards == 'client' else 'without'} the column {found.client_column!r}")

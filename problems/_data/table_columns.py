@@ -85,9 +85,9 @@ def account_of_columns(parts: Sequence[str], roles: Roles, distinct: Collection[
     return account_of(parts, used, reasons, "if it names the clients, give the option client=NAME")
 
 
-def doubts_about(names: Sequence[str], A: np.ndarray, client: Column) -> list[str]:
+def doubts_about(names: Sequence[str], A: np.ndarray, client: Column) -> Account:
     """Warnings of the features that may name a client or a row."""
-    doubts = []
+    doubts, ids = [], []
     for name, values in zip(names, A.T, strict=True):
         is_holder = re.fullmatch(_HOLDERS, name, re.IGNORECASE)
         option = name.removeprefix("column ")
@@ -100,7 +100,8 @@ def doubts_about(names: Sequence[str], A: np.ndarray, client: Column) -> list[st
             repeats = client is None and 2 * len(np.unique(values)) <= len(values)
             advice = f"the option drop={option} leaves it out" + f", and client={option} splits by it" * repeats
             doubts.append(f"{name!r} looks like an id, but is read as a feature; {advice}")
-    return doubts
+            ids.append(option)
+    return Account(warnings=tuple(doubts), likely_ids=tuple(ids))
 
 
 def _usual_label(source: str, names: dict[int, str]) -> int:

@@ -14,7 +14,7 @@ import numpy as np
 from verify_rates._support.textfiles import Row, Text
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.account import Account, account_of_lines
-from verify_rates.problems._data.categories import categories_of
+from verify_rates.problems._data.categories import Words, has_words, is_word
 from verify_rates.problems._data.table_columns import (
     LABEL_NAMES,
     Column,
@@ -47,7 +47,7 @@ class Samples(NamedTuple):
     clients: np.ndarray | None = None  # (N,) the name of each sample's client
     client_column: str = ""
     account: Account = Account()
-    indicators: tuple[str, ...] = ()  # those columns that stand for one word of a column of categories
+    words: tuple[Words, ...] = ()  # further columns, which are not yet in A
 
 
 def separator_of(text: str) -> str | None:
@@ -98,7 +98,7 @@ def samples_in(
     names_by_place = isinstance(client, int) or client in ("first", "last")  # then a sample may have two words
     most_words = 1 + bool(client and names_by_place and words < len(first))
     most_words += sum(isinstance(column, int) for column in each_of(drop, ())) * (words < len(first))
-    has_header = words > most_words or (words > 0 and _has_label(first, label))
+    has_header = (words > most_words and not _starts_with_a_sample(rows)) or (words > 0 and _has_label(first, label))
     names = first if has_header else [f"column {j + 1}" for j in range(len(first))]
     rows = rows[has_header:]
     for line, cells in rows:
@@ -124,7 +124,8 @@ def samples_in(
     ids = frozenset(() if holder is None else (cells[holder] for _, cells in rows))
     rows = [(line, ["" if j in no_numbers else cell for j, cell in enumerate(cells)]) for line, cells in rows]
     mark = _decimal_mark(file, rows, separator)
-    in_words = {j: one for j in features if (one := categories_of(names[j], [cells[j] for _, cells in rows], client))}
+    in_words = [j for j in features if has_words([cells[j] for _, cells in rows])]
+    categories = tuple(Words(names[j], _words(file, rows, names[j], j), client is None) for j in in_words)
     features = [j for j in features if j not in in_words]
     A = np.array([[_number(file, line, names[j], cells[j], mark) for j in features] for line, cells in rows])
     A = A.reshape(len(rows), len(features))
@@ -134,10 +135,7 @@ def samples_in(
         how += f"; rows with a missing value are left out ({count})"
         account = account.warning(f"rows of {os.path.basename(file.path)} with a missing value are left out ({count})")
     if rows:
-        account = account.warning(*doubts_about([names[j] for j in features], A, client))
-    account = account.warning(*(one.warning for one in in_words.values()))
-    indicators = tuple(name for one in in_words.values() for name in one.names)
-    A = np.hstack([A, *(one.block for one in in_words.values())])
+        account = account.beside(doubts_about([names[j] for j in features], A, client))
     labels = [cells[target] for _, cells in rows]
     if any(_is_number(cell) or not cell for cell in labels):
         y = np.array([_number(file, line, names[target], cells[target], mark, False) for line, cells in rows])
@@ -150,12 +148,27 @@ def samples_in(
         classes=tuple(map(str, classes)),
         how=how,
         label=names[target],
-        columns=(*(names[j] for j in features), *indicators),
+        columns=tuple(names[j] for j in features),
         clients=clients,
         client_column="" if holder is None else names[holder],
         account=account._replace(rows=len(rows), features=A.shape[1], ids=ids),
-        indicators=indicators,
+        words=categories,
     )
+
+
+def _starts_with_a_sample(rows: Sequence[Row]) -> bool:
+    """Whether the first row has numbers, and its words are values that their columns repeat."""
+    (_, first), *others = rows
+    in_words = [j for j, cell in enumerate(first) if not _is_number(cell)]
+    repeated = (any(cells[j : j + 1] == [first[j]] for _, cells in others) for j in in_words)
+    return len(in_words) < len(first) and all(repeated)
+
+
+def _words(file: Text, rows: Sequence[Row], name: str, column: int) -> list[str]:
+    for line, cell in ((line, cells[column]) for line, cells in rows if not is_word(cells[column])):
+        wanted = "in a column of words, each must begin with a letter"
+        raise file.fault(line, f"{name} is {cell[:60]!r}; {wanted}. Correct it{_or_dropped(name)}.")
+    return [cells[column] for _, cells in rows]
 
 
 def _clients(file: Text, rows: Sequence[Row], column: int) -> np.ndarray:
@@ -218,7 +231,10 @@ def _decimal_mark(file: Text, rows: Sequence[Row], separator: str) -> str:
     doubtful = None
     for line, cells in rows:
         for cell in filter(_is_number, cells):
-            for mark in {".", ","} & set(cell):
+            marks = {".", ","} & set(cell)
+            if len(marks) > 1:  # the first one parts the thousands
+                return max(marks, key=cell.rindex)
+            for mark in marks:
                 if not _GROUPED[mark].fullmatch(cell) or (mark == "." and separator != ";"):
                     return mark
                 doubtful = doubtful or (line, cell)
@@ -235,6 +251,7 @@ def _number(file: Text, line: int, column: str, cell: str, mark: str, is_feature
         value = float(cell.replace(",", "."))
     if not math.isfinite(value):
         wanted = f"it must be a finite number with the decimal mark {mark!r}"
+        wanted += ", and without thousands separators" * (re.search(r"\d[.,\s']\d{3}[.,]\d", cell) is not None)
         way_out = _or_dropped(column) * (is_feature and not re.search(r"\d", cell))
         raise file.fault(line, f"{column} is {cell[:60]!r}; {wanted}{way_out}.")
     return value

@@ -2,6 +2,7 @@
 
 import json
 import os
+import shlex
 from collections import Counter
 from dataclasses import replace
 from pathlib import Path
@@ -134,6 +135,7 @@ def test_clients_are_neither_lost_nor_merged(form):
 
 DOUBTS = {
     "'North' and 'north' are two clients": lambda: saved(FRAME.assign(client=np.resize(["North", "north"], ROWS))),
+    "'Lees' is a client with only one row": lambda: FRAME.assign(client=["Lees", *["Leeds"] * 29, *["Hull"] * 30]),
     "equal ids count as one client": lambda: [FRAME.assign(client=THREE)] * 2,
     "the training data include test.csv": lambda: [saved(FRAME, f"all/{n}.csv") for n in ("train", "test")] and "all",
     "drop=subject_id leaves it out, and client=subject_id": lambda: saved(FRAME.assign(subject_id=501 + THREE)),
@@ -170,11 +172,69 @@ def test_a_column_of_categories_gives_a_feature_for_each(form):
     assert warning.startswith("'housing' is read as categories") and "client=housing" in warning
 
 
-def test_files_may_lack_a_category():
-    parts = [HOUSING[HOUSING.housing != word] for word in ("mortgage", "own")]
-    read = get_data([saved(part, f"site_{k}.csv") for k, part in enumerate(parts)])
-    for word in ("mortgage", "own", "rent"):
-        assert np.array_equal(read.A[:, read.columns.index(f"housing = {word}")], pd.concat(parts).housing == word)
+@pytest.mark.parametrize("form", [lambda frame, _: frame, saved], ids=["DataFrame", "text"])
+@pytest.mark.parametrize("features", [["a", "housing"], ["housing"]])
+def test_categories_are_read_over_all_clients(form, features):
+    table = HOUSING[[*features, "label"]]
+    parts = [table[table.housing == "own"], table[:1], table[table.housing != "own"].iloc[:, ::-1]]
+    read = get_data([form(part, f"site_{k}.csv") for k, part in enumerate(parts)])
+    whole = get_data(pd.concat(parts, ignore_index=True))
+    assert read.columns == whole.columns and not read.account.warnings and read.client_count == 3
+    assert np.array_equal(sparse.csr_array(read.A).toarray(), sparse.csr_array(whole.A).toarray())
+
+
+def test_categories_of_named_clients_are_described_without_a_warning():
+    problem = logistic(saved(HOUSING.assign(client=np.arange(ROWS) % 2)))
+    assert "for each word of 'housing'" in problem.data_read and not problem.data_warnings
+
+
+def test_a_column_with_words_in_one_file_and_numbers_in_another_is_refused():
+    with pytest.raises(vr.UsageError, match=r"only one of 0\.csv and 1\.csv has a column 'b' of words"):
+        get_data([saved(FRAME, "0.csv"), saved(FRAME.assign(b="unknown"), "1.csv")])
+
+
+def with_one_cell(frame, column, cell):
+    return frame.assign(**{column: [*frame[column][:4], cell, *frame[column][5:]]})
+
+
+@pytest.mark.parametrize("form", [lambda frame: frame, saved], ids=["DataFrame", "text"])
+@pytest.mark.parametrize(
+    ("cell", "says"),
+    [("Own", "'Own' and 'own' are two"), ("NULL", "a missing value"), ("onw", "only one row"), (" own  ", "")],
+)
+def test_an_odd_category_is_named(form, cell, says):
+    read = get_data(form(with_one_cell(HOUSING, "housing", cell)), client=False)
+    assert len(read.columns) == (6 if says else 5)
+    assert [says in warning for warning in read.account.warnings] == [True] * bool(says)
+
+
+@pytest.mark.parametrize(
+    ("values", "cell"), [(THREE, "l"), (np.array(["true", "false"])[THREE % 2], "ture"), (HOUSING.housing, "-")]
+)
+def test_one_cell_of_another_kind_is_refused_with_its_line(values, cell):
+    frame = with_one_cell(FRAME.assign(odd=values), "odd", cell)
+    with pytest.raises(vr.UsageError, match=f"line 6: odd is '{cell}'"):
+        get_data(saved(frame))
+    with pytest.raises(vr.UsageError, match="'odd' of the given data"):
+        get_data(frame)
+
+
+def test_a_missing_category_is_left_out_of_a_text_and_refused_in_a_frame():
+    frame = with_one_cell(HOUSING, "housing", None)
+    assert get_data(saved(frame)).A.shape == (ROWS - 1, 5)
+    with pytest.raises(vr.UsageError, match="in row 5"):
+        get_data(frame)
+
+
+@pytest.mark.parametrize(("cell", "mark"), [("15,800.5", "."), ("15.800,5", ",")])
+def test_thousands_separators_are_named_as_the_cause(cell, mark):
+    with pytest.raises(vr.UsageError, match=rf"decimal mark '\{mark}', and without thousands separators"):
+        get_data(saved(f"income;label\n{cell};0\n7;1\n"))
+
+
+def test_a_first_row_with_categories_is_no_header():
+    table = HOUSING.assign(label=np.array(["no", "yes"])[Y]).to_csv(index=False, header=False)
+    assert np.array_equal(get_data(saved(table), label=3).A, get_data(HOUSING).A)
 
 
 @pytest.mark.parametrize("cells", [[f"note {k}" for k in range(ROWS)], ["5 kg", "7 kg"] * 30, ["low", "2"] * 30])
@@ -248,6 +308,18 @@ def test_raw_columns_are_named_once_with_what_mends_them(caplog):
     mended, _ = tasks_of(None, "samples.csv(standardise=true, intercept=true)", None, None, [])
     assert not caplog.text and mended.problem.lam < raw.problem.lam / 1000
     assert "with 3 features and the label 'label', the features standardised, with an intercept" in mended.in_words[0]
+
+
+@pytest.mark.parametrize("name", ["loans.csv", "Ann's loans (2).csv"])
+def test_the_advice_on_raw_columns_can_be_pasted_and_leaves_no_warning(name, caplog):
+    table = HOUSING.assign(age=AGES.age, loan_id=501 + np.arange(ROWS), note="so", branch=np.arange(ROWS) % 2)
+    saved(table.rename(columns={"label": "paid"}), name)
+    tasks_of(None, f"{name}(label=paid, client=branch, drop=note)", None, None, [])
+    (advised,) = shlex.split(caplog.messages[-1].partition("give the data as ")[2].removesuffix("."))
+    assert advised == f"{name}(label=paid, client=branch, drop=note|loan_id, standardise=true, intercept=true)"
+    caplog.clear()
+    task, _ = tasks_of(None, advised, None, None, [])
+    assert not caplog.text and (task.problem.n, task.problem.d) == (2, 7)
 
 
 @pytest.mark.parametrize("form", [lambda: AGES, lambda: saved(AGES), lambda: (AGES.drop(columns="label").values, Y)])
