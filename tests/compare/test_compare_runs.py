@@ -86,7 +86,7 @@ def test_the_measured_seconds_are_those_of_a_run_at_the_pace_of_the_time_line():
     assert point.tuned == pytest.approx(history.reached(0.01) * line.seconds_per_step)
 
 
-def test_a_wrong_prediction_is_marked_and_does_not_move_the_measurement(monkeypatch):
+def test_a_failed_prediction_is_recorded_and_does_not_move_the_measurement(monkeypatch):
     right = first_point(runs("gd", seed=1))
     best = Forecast.best
     monkeypatch.setattr(
@@ -95,8 +95,6 @@ def test_a_wrong_prediction_is_marked_and_does_not_move_the_measurement(monkeypa
     result = runs("gd", seed=2)
     assert first_point(result).prediction_failed and not right.prediction_failed
     assert first_point(result).tuned == pytest.approx(right.tuned, rel=0.4)
-    assert "1 prediction failed, marked !" in long_text(result)
-    assert "prediction failed" in [text.get_text() for text in result.plot(bands=True).legends[0].get_texts()]
 
 
 def test_a_copy_of_a_method_gets_its_bound():

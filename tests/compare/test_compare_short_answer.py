@@ -12,9 +12,9 @@ from click.testing import CliRunner
 from screen import assert_fits_a_screen
 
 import verify_rates as vr
-from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.comparison import Comparison, long_text
 from verify_rates._compare.answer.races import Split
-from verify_rates._compare.answer.result import Basis, Pending, Point, Study, Tuning
+from verify_rates._compare.answer.result import Basis, Pending, Point, Statement, Study, Tuning
 from verify_rates._support.screen import LINES
 from verify_rates.cli import main
 from verify_rates.problems._tasks import default_tasks
@@ -182,6 +182,68 @@ def test_where_local_steps_do_not_pay_the_answer_names_the_split():
 # --- notebooks, figures and the report ---
 
 
+def with_predictions(measured, predicted, **fields):
+    """Each network has a run of its own."""
+    plain = study("A", measured)
+    points = [
+        replace(point, predicted=seconds, tuned_batches=2**place, **fields)
+        for place, (point, seconds) in enumerate(zip(plain.points, predicted, strict=True))
+    ]
+    return comparison(replace(plain, points=points))
+
+
+@pytest.mark.parametrize(
+    ("measured", "predicted", "count", "marks"),
+    [
+        ([10, 10], [5, 20], "2 of 2", []),
+        ([10, 10, 10], [4.9, 10, 21], "1 of 3", ["4.9", "21"]),
+        ([10, NEVER, 10], [10, 30, NEVER], "1 of 3", ["30", "never"]),
+        ([10, CUT, NEVER], [10, 30, NEVER], "1 of 1", []),
+    ],
+)
+def test_the_count_and_the_marks_of_predictions_have_one_definition(measured, predicted, count, marks):
+    result = with_predictions(measured, predicted, prediction_failed=True)
+    details = long_text(result)
+    assert re.findall(r"Theory predicts (\d of \d)", said(result) + details) == [count, count]
+    assert re.findall(r"(\S+)!", details) == marks and "failed" not in details
+
+
+@pytest.mark.slow
+def test_the_figure_opens_the_dots_that_the_details_mark():
+    figure = with_predictions([10, 20, 30, 40], [10, 20, 90, 40], prediction_failed=True).plot()
+    (open_dots,) = (line for line in figure.axes[0].lines if line.get_markerfacecolor() == "white")
+    assert list(open_dots.get_ydata()) == [30]
+    assert "theory is off by over 2 times" in [text.get_text() for text in figure.legends[0].get_texts()]
+
+
+@pytest.mark.slow
+def test_the_report_opens_with_one_figure_one_table_and_what_was_run(tmp_path):
+    tuned = {"tuning": Tuning([], [1, 2], "constant", False), "task": ["The data are 60 samples", "Warning: raw"]}
+    first = replace(with_predictions([10, 20], [10, 90]).studies[0], **tuned)
+    page = vr.write_html(comparison(first, study("B", [5, 40])), tmp_path / "report.html").read_text(encoding="utf-8")
+    opening, folded = page.split("<details>", 1)
+    assert (opening.count("<img"), opening.count("<table"), opening.count("Warning: raw")) == (1, 1, 1)
+    assert "<tr><th>B<td>5<i>*</i><td>40<i></i>" in opening
+    for part in ("The data are 60 samples.", ACCURACY, "Latency 1 s and 2 s.", "A: step size = 0.1, B = 1 to 2."):
+        assert part in opening.partition("What was run")[2]
+    assert "Theory predicts 1 of 2" in opening and re.findall(r"<td>(\d+)!", folded) == ["90"]
+
+
+@pytest.mark.parametrize(
+    ("limit", "basis", "is_gossip"),
+    [
+        ("(1 - s)/L", Basis.THEOREM, True),
+        ("0.2/L - 0.2*s/L", Basis.THEOREM, True),
+        ("(1 - share)/L", Basis.THEOREM, False),
+        ("(1 - s)/L", Basis.CLAIM, False),
+    ],
+)
+def test_the_latex_explains_the_mixing_matrix_only_for_a_theorem_with_one(limit, basis, is_gossip):
+    statement = Statement("the gap", "", "D/k", [f"gamma <= {limit}"], "", "D/k", [limit], "", "")
+    result = comparison(replace(study("A", [1], statement=statement), basis=basis))
+    assert ("mixing matrix" in str(result.latex())) == is_gossip
+
+
 def with_pending_gap():
     """Reading its gap fails the test."""
     return comparison(study("<b>A</b> $x^$", [10, 20], gap=Pending(pytest.fail, None)), study("B", [5, 40]))
@@ -210,7 +272,7 @@ def test_the_bands_are_drawn_on_request_and_in_the_report(stored, tmp_path):
     result = next(one for one in stored if all(study.basis is Basis.THEOREM for study in one.studies))
     assert len(result.plot(bands=True).axes) == 2 * len(result.plot().axes)
     page = vr.write_html(result, tmp_path / "report.html").read_text(encoding="utf-8")
-    assert "<h2>The worst case</h2>" in page and "<th>proved" in page and "<th>forced" in page
+    assert "<summary>The worst case</summary>" in page and "<th>proved" in page and "<th>forced" in page
 
 
 @pytest.mark.slow

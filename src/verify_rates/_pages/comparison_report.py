@@ -1,27 +1,37 @@
-"""The report of a comparison as one HTML file.  It loads nothing from elsewhere, and it makes no runs."""
+"""The report of a comparison as one HTML file.  It loads nothing from elsewhere, and it makes no runs.
+
+It opens with the answer, one figure, one table and what was run.  All the rest is folded.
+"""
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Iterator, Sequence
 from copy import deepcopy
 from html import escape
 
-from verify_rates._compare.answer import tables, text
-from verify_rates._compare.answer.caveats import caveats
+from verify_rates._compare.answer import short, tables, text
+from verify_rates._compare.answer.caveats import WARNING, caveats
 from verify_rates._compare.answer.comparison import Comparison, of_each_study
 from verify_rates._compare.answer.headline import headline
-from verify_rates._compare.answer.notes import sentences_of_notes
-from verify_rates._compare.answer.races import races_of
-from verify_rates._compare.answer.result import Study
+from verify_rates._compare.answer.notes import how_it_ran, sentences_of_notes, what_was_tuned
+from verify_rates._compare.answer.races import Race, races_of
+from verify_rates._compare.answer.result import CLOSE, Point, Study
 from verify_rates._compare.answer.winners import summary
+from verify_rates._compare.words import in_a_row, span, value_in_words
 from verify_rates._pages.markup import embedded, filled
 from verify_rates._plots.compare import has_bands
 from verify_rates.checks.reports._store import versions
 
 DPI = 170
+SECONDS = "The seconds that each method needs to the target. A case is one problem on one network."
 BANDS = (
     "The upper panels show the worst case among all problems with the constants of this one. "
     "Each band reaches from the time that an explicit function forces up to the bound."
+)
+HOW_TO_READ = (
+    "Times without a unit are seconds. Under a measured time stand its 95 % interval and the values that tuning chose. "
+    f"A ! marks a prediction that is off by more than a factor of {CLOSE}."
 )
 
 
@@ -29,20 +39,109 @@ def page_of(result: Comparison) -> str:
     """The gap is in it if it has been asked for before."""
     known = deepcopy(result)  # a copy has no values that are computed on demand
     races = races_of(known.sweeps)
-    verdict = [f"{text.first_line(known.studies)}."] if text.is_verdict_first(known.studies) else []
-    answer, *opening = [*verdict, *headline(races)]
+    answer, *opening = [*_verdict(known.studies), *headline(races)]
+    warnings = [*caveats(known.sweeps, races), *short.open_verdict(known.studies)]
     return filled(
         "comparison_report.html",
         answer=escape(answer),
-        opening=f"<p>{escape(' '.join(opening))}</p>{_list(caveats(known.sweeps, races))}",
-        seconds=embedded(known.plot(), "The seconds that each method needs to the target.", DPI),
-        winners="".join(map(_paragraph, summary(known.sweeps).split("\n\n"))),
-        tables="".join(_table(known.sweeps, *table) for table in tables.cells_of_seconds(known.sweeps)),
-        figures="".join(_further_figures(known)),
-        notes=_list(sentences_of_notes(known.sweeps, known.network)),
-        studies="".join(map(_study, known.studies, of_each_study(known))),
+        opening=f"<p>{escape(' '.join(opening))}</p>",
+        seconds=embedded(known.plot(), SECONDS, DPI),
+        times=_times(races),
+        caveats=f"{_list(warnings)}<p>{escape(' '.join(short.on_theory(known.studies, races)))}</p>",
+        setup="".join(f"<dt>{escape(term)}<dd>{_lines(lines)}" for term, lines in _setup(known, races) if lines),
+        details="".join(_folded(*part) for part in _details(known)),
         made=escape(f"verify-rates {versions()['verify-rates']}"),
     )
+
+
+def _verdict(studies: Sequence[Study]) -> list[str]:
+    """With its reasons, if it is the answer."""
+    if not text.is_verdict_first(studies):
+        return []
+    return [f"{text.first_line(studies)}.", *text.findings([one for one in studies if text.is_verdict_first([one])])]
+
+
+def _times(races: Sequence[Race]) -> str:
+    """The table of the short answer, with all problems and networks.  The last sign of a cell is its mark."""
+    places = range(len(races[0].networks))
+    table = "<thead>"
+    for row in short.rows_of_networks(races[0], places):
+        table += "<tr>" + "".join(f"<th>{escape(cell.strip())}" for cell in row)
+    for race in races:
+        table += f"<tbody><tr><th colspan={len(places) + 1}>{escape(short.heading_of(race))}"
+        for label, *cells in short.rows_of_times(race, places):
+            times = "".join(f"<td>{escape(cell[:-1])}<i>{cell[-1].strip()}</i>" for cell in cells)
+            table += f"<tr><th>{escape(label)}{times}"
+    legend = escape("; ".join(short.legend_of(races, places)))
+    return f"<div class=wide><table class=times>{table}</table></div><p class=legend>{legend}</p>"
+
+
+# --- what was run -----------------------------------------------------------------------------------------------------
+
+
+def _setup(result: Comparison, races: Sequence[Race]) -> Iterator[tuple[str, list[str]]]:
+    """Each term with its lines.  What holds for all problems is said once."""
+    tasks = [[line for line in race.studies[0].task if not line.startswith(WARNING)] for race in races]
+    shared = [line for line in tasks[0] if all(line in task for task in tasks)]
+    yield "Data and task", [f"{line}." for line in shared]
+    networks = [_range_of_networks(sweep) for sweep in result.sweeps]
+    yield "Networks", [*networks, f"The seconds are modelled: {result.network}."]
+    yield "Tuning", list(dict.fromkeys(f"{note}." for race in races for note in what_was_tuned(race.studies)))
+    methods = (note for study in result.studies for note in how_it_ran(study))
+    yield "Methods", [f"{note}." for note in dict.fromkeys(methods)]
+    for race, task in zip(races, tasks, strict=True):
+        first = race.studies[0]
+        target = f"The target is reached when {first.accuracy}."
+        own = [f"{line}." for line in task if line not in shared]
+        chosen = (_chosen(study, [case[place] for case in race.cases]) for place, study in enumerate(race.studies))
+        yield f"{race.name} ({text.kind_of_problem(first)})", [" ".join([target, *own]), *filter(None, chosen)]
+
+
+def _range_of_networks(sweep: Comparison) -> str:
+    values = in_a_row([value_in_words(sweep.axis, value) for value in sweep.values])
+    return ", ".join(filter(None, [f"{sweep.axis.capitalize()} {values}", tables.fixed_in_words(sweep)])) + "."
+
+
+def _chosen(study: Study, points: Sequence[Point]) -> str:
+    """The range of each tuned value over the networks on which the method arrives."""
+    values: dict[str, list[float]] = {}
+    for point in (point for point in points if math.isfinite(point.tuned)):
+        if study.is_measured:
+            gamma, settings, batches = point.tuned_gamma, point.tuned_settings, point.tuned_batches
+        else:
+            gamma, settings, batches = point.predicted_gamma, point.predicted_settings, point.predicted_batches
+        has_batches = study.tuning and len(study.tuning.batches) > 1
+        for name, value in {"step size": gamma, **settings, **({"B": batches} if has_batches else {})}.items():
+            values.setdefault(name, []).append(value)
+    ranges = ", ".join(f"{name} = {span(each, tables.setting_in_words)}" for name, each in values.items())
+    return ranges and f"{study.title}: {ranges}."
+
+
+def _lines(lines: Iterable[str]) -> str:
+    return "<br>".join(map(escape, lines))
+
+
+# --- the details ------------------------------------------------------------------------------------------------------
+
+
+def _details(result: Comparison) -> Iterator[tuple[str, str]]:
+    """The title and the markup of each part."""
+    sweeps = result.sweeps
+    yield "The winners on each network", "".join(map(_paragraph, summary(sweeps).split("\n\n")))
+    times = "".join(_table(sweeps, *table) for table in tables.cells_of_seconds(sweeps))
+    yield "All times", f"<p>{escape(HOW_TO_READ)}</p>{times}"
+    yield "Each method's settings and theorem", "".join(map(_study, result.studies, of_each_study(result)))
+    if all(study.traces for study in result.studies):
+        yield "The runs", embedded(result.plot_errors(), "The error over steps, bits and seconds on one network.", DPI)
+    if has_bands(result) and not text.is_verdict_first(result.studies):  # else the first figure has them
+        yield "The worst case", embedded(result.plot(bands=True), BANDS, DPI)
+    if any(study.gap or study.exponents for study in result.studies):
+        yield "The gap to the bounds", embedded(result.plot_gap(), "Why the bounds lie above the runs.", DPI)
+    yield "Notes", _list(sentences_of_notes(sweeps, result.network))
+
+
+def _folded(title: str, markup: str) -> str:
+    return f"<details><summary>{escape(title)}</summary>{markup}</details>"
 
 
 def _list(sentences: Iterable[str]) -> str:
@@ -66,21 +165,9 @@ def _table(sweeps: Sequence[Comparison], title: str, cells: Sequence[Sequence[st
         rows += "<tbody>" if method else ""
         rows += f"<tr><th>{method}<th>{name}<td>{'<td>'.join(times)}"
     top = f"<thead><tr><th><th>{ranges}<tr><th>{'<th>'.join(head)}"
-    return f"<div class=wide><table><caption>{escape(title)}</caption>{top}{rows}</table></div>"
-
-
-def _further_figures(result: Comparison) -> Iterator[str]:
-    if has_bands(result) and not text.is_verdict_first(result.studies):  # else the first figure has them
-        yield "<h2>The worst case</h2>"
-        yield embedded(result.plot(bands=True), BANDS, DPI)
-    if any(study.gap or study.exponents for study in result.studies):
-        yield embedded(result.plot_gap(), "Why the bounds lie above the runs.", DPI)
-    if all(study.traces for study in result.studies):
-        yield "<h2>The runs</h2>"
-        yield embedded(result.plot_errors(), "The error over steps, bits and seconds on one network.", DPI)
+    return f"<div class=wide><table class=all><caption>{escape(title)}</caption>{top}{rows}</table></div>"
 
 
 def _study(study: Study, printed: str) -> str:
     _, _, details = printed.partition("\n")
-    name = f"{study.title}, {study.problem}"
-    return f"<details><summary>{escape(name)}</summary><pre>{escape(details)}</pre></details>"
+    return _folded(f"{study.title}, {study.problem}", f"<pre>{escape(details)}</pre>")

@@ -18,7 +18,7 @@ from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocato
 from matplotlib.transforms import ScaledTranslation
 from numpy.typing import ArrayLike
 
-from verify_rates._compare.answer.result import Basis, Study
+from verify_rates._compare.answer.result import CLOSE, Basis, Study
 from verify_rates._compare.answer.tables import fixed_in_words
 from verify_rates._compare.answer.text import by_problem, kind_of_problem, source_of_steps, upper_edge
 from verify_rates._compare.words import YEAR, duration, short, value_in_words
@@ -117,7 +117,7 @@ def _finite(seconds: ArrayLike) -> np.ndarray:
 
 
 def _runs(axes: Axes, study: Study, number: int, shift: float) -> None:
-    """Where no prediction holds, a thin line joins the dots.  Where one has failed, it is faint and the dot is open.
+    """Where no prediction holds, a thin line joins the dots.  Where one misses, it is faint and the dot is open.
 
     The marks stand ``shift`` points beside their network, so that those of equal methods all show.
     """
@@ -126,7 +126,7 @@ def _runs(axes: Axes, study: Study, number: int, shift: float) -> None:
     measured, low, high, given = _finite(
         [(p.tuned, p.tuned_low, p.tuned_high, p.at_given_batch) for p in study.points]
     ).T
-    failed = np.array([point.prediction_failed for point in study.points])
+    missed = np.array([point.is_mispredicted for point in study.points])
     alone = "_" if len(values) == 1 else ""
     if np.isfinite(given).any():
         axes.plot(values, given, color=colour, lw=1.0, alpha=FAINT, marker=alone, ms=20)
@@ -134,14 +134,14 @@ def _runs(axes: Axes, study: Study, number: int, shift: float) -> None:
         places, seconds = np.array(study.predicted_line).T
         nearest = np.abs(np.log(places[:, None] / values)).argmin(axis=1)
         axes.plot(places, _finite(seconds), color=colour, lw=1.2, ls=dashes, alpha=0.3)
-        trusted = np.where(failed[nearest], np.nan, _finite(seconds))
+        trusted = np.where(missed[nearest], np.nan, _finite(seconds))
         axes.plot(places, trusted, color=colour, lw=1.2, ls=dashes, marker=alone, ms=20)
     marks = [
         *axes.plot(np.array([values, values]), np.array([low, high]), color=colour, lw=0.7, zorder=3),
-        *axes.plot(values[~failed], measured[~failed], marker, color=colour, ms=3.6, mec="white", mew=0.3, zorder=4),
-        *axes.plot(values[failed], measured[failed], marker, color=colour, ms=3.2, mfc="white", mew=0.8, zorder=4),
+        *axes.plot(values[~missed], measured[~missed], marker, color=colour, ms=3.6, mec="white", mew=0.3, zorder=4),
+        *axes.plot(values[missed], measured[missed], marker, color=colour, ms=3.2, mfc="white", mew=0.8, zorder=4),
     ]
-    if failed.all() or not study.predicted_line:
+    if missed.all() or not study.predicted_line:
         marks += axes.plot(values, measured, color=colour, lw=0.7, ls=dashes)
     for mark in marks:
         mark.set_transform(axes.transData + ScaledTranslation(shift / 72, 0, axes.figure.dpi_scale_trans))
@@ -255,8 +255,9 @@ def _legends(figure: Figure, result: Comparison, width: float, has_strip: bool) 
             marks.append(Line2D([], [], color=colour, lw=1.0, alpha=FAINT, label=label))
     if studies[0].is_measured and any(study.predicted_line for study in studies):
         marks.append(Line2D([], [], color=ink, label="theory, with nothing fitted"))
-    if any(point.prediction_failed for study in studies for point in study.points):
-        marks.append(Line2D([], [], color=ink, marker="o", ms=3.6, ls="", mfc="white", label="prediction failed"))
+    if any(point.is_mispredicted for point in points):
+        label = f"theory is off by over {CLOSE} times"
+        marks.append(Line2D([], [], color=ink, marker="o", ms=3.6, ls="", mfc="white", label=label))
     if has_strip and any(math.isfinite(point.forced) for study in studies for point in study.points):
         marks.append(Patch(color=ink, alpha=BAND_ALPHA, lw=0, label="from a hard function up to the bound"))
     for basis, name in CLAIMED.items():

@@ -51,8 +51,8 @@ def side_by_side(studies: Sequence[Study]) -> Latex:
         raise Unsupported("LaTeX of this comparison: none of its methods has a bound for all parameters")
     doubts += dict.fromkeys(_left_out(study) for study in studies if not study.statement)
     blocks: list[Block] = [Paragraph(ASSUMED)] if groups else []
-    has_gossip = any("1 - s" in " ".join(one.region) for group in groups.values() for one in group.values())
-    blocks += [Paragraph(MIXING)] * has_gossip
+    if any(study.assumes_mixing and not study.objections for study in studies):
+        blocks.append(Paragraph(MIXING))
     for (functions, quantity), group in groups.items():
         blocks += _bounds(functions, quantity, group)
         blocks += _seconds(group)

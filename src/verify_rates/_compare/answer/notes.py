@@ -31,9 +31,10 @@ def sentences_of_notes(sweeps: Sequence[Sweep], network: str) -> list[str]:
     problems: dict[str, list[str]] = {}
     for groups in zip(*(by_problem(sweep.studies) for sweep in sweeps), strict=True):
         group = groups[0]
-        of_methods = (note for study in group for note in (*_how_it_ran(study), *_what_is_missing(study)))
+        of_methods = (note for study in group for note in _on_the_method(study))
         of_arrivals = on_asynchrony([study for each in groups for study in each])
-        for note in dict.fromkeys([*_tuning(group), *_warnings(groups), *group[0].task, *of_methods, *of_arrivals]):
+        of_the_race = [*what_was_tuned(group), *_warnings(groups), *group[0].task]
+        for note in dict.fromkeys([*of_the_race, *of_methods, *of_arrivals]):
             problems.setdefault(note, []).append(group[0].problem)
     lines = [f"Steps are {source_of_steps(studies[0])}, and their seconds are modelled: {network}."]
     if not studies[0].is_measured:
@@ -51,7 +52,7 @@ def sentences_of_notes(sweeps: Sequence[Sweep], network: str) -> list[str]:
     return lines
 
 
-def _tuning(group: Sequence[Study]) -> Iterator[str]:
+def what_was_tuned(group: Sequence[Study]) -> Iterator[str]:
     tunings = [study.tuning for study in group if study.tuning]
     if not tunings:
         return
@@ -80,7 +81,11 @@ def _warnings(groups: Sequence[Sequence[Study]]) -> Iterator[str]:
         yield f"Warning: a wider range may be faster where the best value lies at its end, as for {named}"
 
 
-def _how_it_ran(study: Study) -> Iterator[str]:
+def _on_the_method(study: Study) -> list[str]:
+    return [*how_it_ran(study), *study.remarks, *_what_is_missing(study)]
+
+
+def how_it_ran(study: Study) -> Iterator[str]:
     parts = [study.compressor] if study.compressor else []
     if study.defaults:
         values = ", ".join(f"{name} = {value:g}" for name, value in study.defaults.items())
@@ -89,7 +94,6 @@ def _how_it_ran(study: Study) -> Iterator[str]:
         parts.append(f"{', '.join(map(' = '.join, study.fixed.items()))}, as its bound requires")
     if parts:
         yield f"{study.title} {'runs' if study.is_measured else 'is taken'} with {' and '.join(parts)}"
-    yield from study.remarks
 
 
 def _what_is_missing(study: Study) -> Iterator[str]:

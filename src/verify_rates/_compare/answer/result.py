@@ -13,6 +13,7 @@ read.
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -137,6 +138,16 @@ class Point:
     unpaid: str = ""
     at_ends: str = ""
     tuned_seeds: int = 0
+
+    @property
+    def prediction_ratio(self) -> float:
+        """Predicted over measured.  It is 0 or inf if only one of them arrives, and NaN if neither does."""
+        return self.predicted / self.tuned if self.tuned else math.nan
+
+    @property
+    def is_mispredicted(self) -> bool:
+        """Whether the predicted and the measured time differ by more than the factor ``CLOSE``."""
+        return self.prediction_ratio < 1 / CLOSE or self.prediction_ratio > CLOSE
 
 
 @dataclass(frozen=True)
@@ -272,6 +283,11 @@ class Statement:
     seconds_latex: str
     remarks_latex: str
 
+    @property
+    def letters(self) -> set[str]:
+        """The names in the bound and in its conditions."""
+        return set(re.findall(r"[A-Za-z]\w*", " ".join([self.bound, *self.region])))
+
 
 @dataclass(frozen=True)
 class Study:
@@ -341,6 +357,11 @@ class Study:
     @property
     def is_claim(self) -> bool:
         return self.basis in (Basis.CLAIM, Basis.ORDER)
+
+    @property
+    def assumes_mixing(self) -> bool:
+        """Whether its theorem has the letter s of a mixing matrix.  No claim about gossip can be compared."""
+        return self.statement is not None and not self.is_claim and "s" in self.statement.letters
 
     @property
     def is_doubtful(self) -> bool:

@@ -8,10 +8,10 @@ from verify_rates._compare.answer import text
 from verify_rates._compare.answer.caveats import caveats
 from verify_rates._compare.answer.headline import Finish, headline
 from verify_rates._compare.answer.races import Race, races_of
-from verify_rates._compare.answer.result import CLOSE, Basis, Point, Study
+from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates._compare.answer.tables import aligned
 from verify_rates._compare.answer.text import Sweep
-from verify_rates._compare.answer.winners import prediction_ratios
+from verify_rates._compare.answer.winners import distinct_runs, how_many_predicted
 from verify_rates._compare.words import short, value_in_words
 from verify_rates._support.screen import COLUMNS, LINES, wrapped
 from verify_rates.checks.reports._notes import counted
@@ -29,7 +29,7 @@ def short_answer(sweeps: Sequence[Sweep], network: str) -> str:
     """If it would be too long, it leaves out blank lines, then problems, and then the last caveats."""
     races = races_of(sweeps)
     opening = _opening(sweeps[0].studies, races)
-    warnings = [*caveats(sweeps, races), *_open_verdict(sweeps[0].studies)]
+    warnings = [*caveats(sweeps, races), *open_verdict(sweeps[0].studies)]
     closing = _closing(sweeps[0].studies, races, network)
     answer = ""
     for shown, kept, gap in _ever_shorter(len(races), len(warnings)):
@@ -62,7 +62,7 @@ def _opening(studies: Sequence[Study], races: Sequence[Race]) -> list[str]:
     return [text.first_line(studies), *(wrapped(finding, "  ", "    ") for finding in findings), *winners]
 
 
-def _open_verdict(studies: Sequence[Study]) -> Iterator[str]:
+def open_verdict(studies: Sequence[Study]) -> Iterator[str]:
     """It explains the exit code."""
     if text.has_verdict(studies) and text.verdict(studies) == text.INCONCLUSIVE and not text.is_verdict_first(studies):
         yield f"The verdict on the bounds is {text.first_line(studies)}."
@@ -70,16 +70,15 @@ def _open_verdict(studies: Sequence[Study]) -> Iterator[str]:
 
 
 def _closing(studies: Sequence[Study], races: Sequence[Race], network: str) -> list[str]:
-    lines = [" ".join(_on_theory(studies, races)), f"The seconds are modelled: {network}.", f"{Hint.WHOLE_COMPARISON}."]
+    lines = [" ".join(on_theory(studies, races)), f"The seconds are modelled: {network}.", f"{Hint.WHOLE_COMPARISON}."]
     return [wrapped(line, later="  ") for line in lines if line]
 
 
-def _on_theory(studies: Sequence[Study], races: Sequence[Race]) -> Iterator[str]:
+def on_theory(studies: Sequence[Study], races: Sequence[Race]) -> Iterator[str]:
     if not studies[0].is_measured:
         yield "The steps are predicted on a quadratic model, and only runs show whether that holds."
-    elif ratios := [ratio for race in races for ratio in prediction_ratios(race.cases)]:
-        close = sum(1 / CLOSE <= ratio <= CLOSE for ratio in ratios)
-        yield f"Theory predicts {close} of {counted(len(ratios), 'distinct run')} within a factor of {CLOSE}."
+    elif runs := [run for race in races for run in distinct_runs(race.cases)]:
+        yield f"{how_many_predicted(runs)}."
     if text.verdict(studies) == text.CONSISTENT and not text.is_verdict_first(studies):
         has_all = all(study.is_tested and study.basis is not Basis.RUNS for study in studies)
         yield f"No run lies above its bound{'' if has_all else ', but some methods have no tested bound'}."
@@ -101,24 +100,34 @@ def _table(races: Sequence[Race], shown: int) -> list[str]:
     count = len(races[0].networks)
     for columns in range(min(count, MOST_COLUMNS), 0, -1):
         places = [round(column * (count - 1) / max(columns - 1, 1)) for column in range(columns)]
-        rows = aligned([*_networks(races[0], places), *(row for race in races[:shown] for row in _rows(race, places))])
+        times = [row for race in races[:shown] for row in rows_of_times(race, places)]
+        rows = aligned([*rows_of_networks(races[0], places), *times])
         if max(map(len, rows)) <= COLUMNS:
             break
     remaining = iter(rows)
-    lines = [next(remaining) for _ in _networks(races[0], places)]
+    lines = [next(remaining) for _ in rows_of_networks(races[0], places)]
     for race in races[:shown]:
-        seconds = "seconds" if race.studies[0].is_measured else "predicted seconds"
-        lines.append(wrapped(f"{race.name}: {seconds} until {race.studies[0].accuracy}"))
-        lines += [next(remaining) for _ in _rows(race, places)]
-    methods = len(races[0].studies)
-    used = {_mark(race.cases[place], method) for race in races[:shown] for place in places for method in range(methods)}
-    legend = [f"{mark} {meaning}" for mark, meaning in MARKS.items() if mark in used]
+        lines.append(wrapped(heading_of(race)))
+        lines += [next(remaining) for _ in rows_of_times(race, places)]
+    legend = legend_of(races[:shown], places)
     for left_out, what in ((count - len(places), "more network"), (len(races) - shown, "more problem")):
         legend += [f"the details have {counted(left_out, what)}"] if left_out else []
     return lines + ([wrapped("; ".join(legend), "  ")] if legend else [])
 
 
-def _networks(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
+def heading_of(race: Race) -> str:
+    seconds = "seconds" if race.studies[0].is_measured else "predicted seconds"
+    return f"{race.name}: {seconds} until {race.studies[0].accuracy}"
+
+
+def legend_of(races: Sequence[Race], places: Sequence[int]) -> list[str]:
+    """The meanings of the marks that occur on these networks."""
+    methods = range(len(races[0].studies))
+    used = {_mark(race.cases[place], method) for race in races for place in places for method in methods}
+    return [f"{mark} {meaning}" for mark, meaning in MARKS.items() if mark in used]
+
+
+def rows_of_networks(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
     for name, label in NETWORK_ROWS.items():
         if name in race.networks[0]:
             values = [race.networks[place][name] for place in places]
@@ -126,7 +135,7 @@ def _networks(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
             yield [label, *(f"{cell} " for cell in cells)]
 
 
-def _rows(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
+def rows_of_times(race: Race, places: Sequence[int]) -> Iterator[list[str]]:
     """A method that has no rivals leaves room for its interval."""
     cases = [race.cases[place] for place in places]
     if len(race.studies) == 1 and any(point.tuned_low < point.tuned_high for (point,) in cases):

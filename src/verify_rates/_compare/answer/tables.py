@@ -47,7 +47,7 @@ def cells_of_seconds(sweeps: Sequence[Sweep]) -> Iterator[tuple[str, list[list[s
 
 
 def _rows(study: Study, points: Sequence[Point], arrivals: Sequence[Arrived] = ()) -> dict[str, list[str]]:
-    """Every cell ends in a place for the mark of a failed prediction."""
+    """Every cell ends in a place for the mark of a prediction that misses."""
     if not study.is_measured:
         return _predicted_rows(study, points)
     rows = {"measured": [f"{short(point.tuned)} " for point in points]}
@@ -64,7 +64,7 @@ def _rows(study: Study, points: Sequence[Point], arrivals: Sequence[Arrived] = (
     if not all(math.isnan(point.at_given_batch) for point in points):
         rows["at B = 1"] = [f"{short(point.at_given_batch)} " for point in points]
     if not all(math.isnan(point.predicted) for point in points):
-        rows["predicted"] = [short(point.predicted) + ("!" if point.prediction_failed else " ") for point in points]
+        rows["predicted"] = [short(point.predicted) + ("!" if point.is_mispredicted else " ") for point in points]
     if not all(math.isnan(point.forced) for point in points):
         rows["forced"] = [f"{duration(point.forced)} " for point in points]
     if study.basis in BOUNDS:
@@ -86,9 +86,11 @@ def _predicted_rows(study: Study, points: Sequence[Point]) -> dict[str, list[str
 
 
 def _chosen(seconds: float, value: float) -> str:
-    if not math.isfinite(seconds):
-        return "- "
-    return f"{value:{'.0f' if value % 1 == 0 else '.3g'}} "
+    return f"{setting_in_words(value) if math.isfinite(seconds) else '-'} "
+
+
+def setting_in_words(value: float) -> str:
+    return f"{value:{'.0f' if value % 1 == 0 else '.3g'}}"
 
 
 def _title(group: Sequence[Study]) -> str:

@@ -153,40 +153,44 @@ def _unpaid(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Itera
                 yield f"For {studies[0].title} {where}, {source}{unpaid}."
 
 
-def prediction_ratios(networks: Sequence[Sequence[Point]]) -> list[float]:
-    """Predicted over measured.  A run that is the best on several networks counts where it is predicted worst."""
-    by_run: dict[str, list[float]] = {}
+def distinct_runs(networks: Sequence[Sequence[Point]]) -> list[Point]:
+    """Those that test a prediction.  A run that is the best on several networks counts where it is predicted worst."""
+    by_run: dict[str, list[Point]] = {}
     for network in networks:
         for method, point in enumerate(network):
-            if math.isfinite(point.tuned) and not math.isnan(point.predicted):
+            if not math.isnan(point.prediction_ratio):
                 settings = "plain SGD" if point.unpaid.endswith("plain SGD") else (method, point.tuned_settings)
                 settings = "plain SGD" if math.isfinite(point.at_given_batch) else settings
                 run = str([settings, point.tuned_batches, f"{point.tuned_gamma:.6g}"])
-                by_run.setdefault(run, []).append(point.predicted / point.tuned)
-    return [max(each, key=lambda ratio: abs(math.log(ratio))) for each in by_run.values()]
+                by_run.setdefault(run, []).append(point)
+    return [max(points, key=_miss) for points in by_run.values()]
+
+
+def _miss(point: Point) -> float:
+    return abs(math.log(point.prediction_ratio)) if point.prediction_ratio else math.inf
+
+
+def how_many_predicted(runs: Sequence[Point]) -> str:
+    """The start of a sentence on distinct runs."""
+    close = sum(not run.is_mispredicted for run in runs)
+    return f"Theory predicts {close} of {counted(len(runs), 'distinct run')} within a factor of {CLOSE}"
 
 
 def _predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
-    points = [point for network in networks for point in network]
-    ratios = prediction_ratios(networks)
-    if not ratios:
+    runs = distinct_runs(networks)
+    if not runs:
         return
-    close = sum(1 / CLOSE <= ratio <= CLOSE for ratio in ratios)
-    sentence = f"Theory predicts {close} of {counted(len(ratios), 'distinct run')} within a factor of {CLOSE}"
-    if math.isfinite(median := statistics.median(ratios)):
+    sentence = how_many_predicted(runs)
+    if 0 < (median := statistics.median(run.prediction_ratio for run in runs)) < math.inf:
         sentence += f"; the median of predicted over measured is {median:.2f}"
     yield f"{sentence}."
+    if any(run.is_mispredicted for run in runs):
+        yield "A ! in the table marks each miss. One run can be the best on several networks, and have several marks."
     known = [network for network in networks if len(network) > 1 and not any(math.isnan(p.predicted) for p in network)]
     if known:
         named = [min(range(len(network)), key=lambda k: network[k].predicted) for network in known]
         right = sum(k in tied(network) for k, network in zip(named, known, strict=True))
         yield f"It picks the fastest method, or one that ties with it, on {right} of {counted(len(known), 'network')}."
-    if failed := sum(point.prediction_failed for point in points):
-        yield (
-            f"{counted(failed, 'prediction')} failed, marked ! below: "
-            "runs at the model's own choice differ from the prediction by more than 1.5 times, "
-            "or tuned runs are twice as fast."
-        )
 
 
 def _worst_cases(group: Sequence[Study], networks: Sequence[Sequence[Point]]) -> Iterator[str]:
