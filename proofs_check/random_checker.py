@@ -308,9 +308,8 @@ class Expectation(Statement):
         return Block(len(columns), sides)
 
     def family(self) -> str:
-        text = (
-            super().family() + ", all workers drawing independently by laws that read only their own points and draws"
-        )
+        text = super().family() + ", all workers drawing independently given the past, "
+        text += "by laws that read only their own points and draws"
         if self.zeta2_sup is not None:
             text += f", with mean |grad f_i(x) - grad f(x)|^2 <= {self.zeta2_sup} for every x"
         if self.G2 is not None:

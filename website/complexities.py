@@ -81,8 +81,8 @@ The published order stands beside ours, in our notation. It is marked *read* if 
 An order that is marked *recalled* is from memory or at second hand, so look it up before you quote it.
 Another paper may have a better bound.
 
-There are $n$ workers with $L$-smooth functions. They start at one point and draw independently, and gradients have the
-variance $\sigma^2$. A compressor is contractive ($\delta$) or unbiased ($\omega$).
+There are $n$ workers with $L$-smooth functions. They start at one point and draw independently given the past.
+Gradients have the variance $\sigma^2$. A compressor is contractive ($\delta$) or unbiased ($\omega$).
 All steps mix by one symmetric matrix, whose other eigenvalues lie in $[-s, s]$.
 $\beta$ is a momentum, and $p$ the method's probability of a sample or a coin.
 A round has $H$ local steps. An average is $\tau \ge 1$ rounds late, or a worker's model is at most $\tau$ rounds old.

@@ -114,7 +114,8 @@ CLAUSES = {
         "and has the mean $f_i$",
     ),
     "independence": Clause(
-        "<draws> are independent across workers and calls; a worker's distribution may depend only on the step, "
+        "given the past, which includes all earlier calls, <draws> are independent across workers; "
+        "a worker's distribution may depend only on the step, "
         "on that worker's earlier draws, and on the points of these draws and of this one"
     ),
     "coins": Clause("the method's coins are independent of each other and of the past"),

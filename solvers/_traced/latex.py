@@ -117,6 +117,7 @@ class Names(NamedTuple):
     has_values : whether all hyper-parameters are fixed, so that the rule need not say for which of them it holds.
     drawn : the number of workers that a mean is over, if these are a sample.
     renamed : pairs of a hyper-parameter, or n, and the name that a paper has for it.
+    untouched : the switches that are at their defaults.  The legend does not say which case they choose.
     """
 
     own: str = "f"
@@ -126,6 +127,7 @@ class Names(NamedTuple):
     has_values: bool = False
     drawn: str = ""
     renamed: tuple[tuple[str, str], ...] = ()
+    untouched: frozenset[str] = frozenset()
 
     def symbol_of(self, name: str, usual: str) -> str:
         """The paper's symbol for a name, or else the usual one."""
@@ -515,7 +517,8 @@ def update_rule(
     for path in paths:
         nodes, reads = path.graph.nodes, path.graph.reads
         conditions = [text for text, i in path.conditions if nodes[i].op == "chance" or reads[i] & open_names]
-        decided |= {text: None for text, _ in path.conditions if text not in conditions}
+        fixed = [(text, i) for text, i in path.conditions if text not in conditions]
+        decided |= {text: None for text, i in fixed if not reads[i] <= names.untouched}
         cases.append((conditions, path.equations))
     words = frozenset().union(*(path.graph.words for path in paths))
     if all(name in messages for name, kind in step.kinds.items() if kind.is_queue):
@@ -528,7 +531,7 @@ def update_rule(
     if noisy and "grad" in words:
         meanings.insert(0, r"$\tilde\nabla$ marks a stochastic gradient, which is drawn anew in every call")
     if any(path.keeps_a_field for path in paths):
-        meanings.append("a field without a new value keeps its old one")
+        meanings.append("a variable that is not updated keeps its value")
     if decided and not names.has_values:
         meanings.append("the rule is that for " + ", ".join(f"${text}$" for text in decided))
     return Rule(list(_tree(cases)) or [r"&\text{nothing changes}"], meanings)

@@ -117,7 +117,7 @@ def test_each_sample_has_its_own_indicator_and_probability():
 
 def test_only_the_unbiased_link_has_errors_of_expectation_0():
     text = page_for(compresses_both_links, compressor={"uplink": {"delta": 0.5}, "downlink": {"omega": 1}})
-    assert r"(unbiased) the error $\psi'$ has the expectation $0$" in text and "independent errors" not in text
+    assert r"(unbiased) the error $\psi'$ has the expectation $0$" in text and "errors are independent" not in text
     assert r"(compressor) the assumption on $\mathcal C$," in text
 
 

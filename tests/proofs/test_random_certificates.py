@@ -70,7 +70,7 @@ def test_the_checker_knows_what_was_counted_from_a_mean():
 
 def test_the_sentence_names_every_assumption():
     sentence = confirm(certified("bounded gradients"))
-    assert "noise of variance 1, all workers drawing independently" in sentence
+    assert "noise of variance 1, all workers drawing independently given the past" in sentence
     assert "mean |grad f_i(x) - grad f(x)|^2 <= 1 for every x" in sentence
     assert "mean |grad f_i|^2 <= 2 at the points of the run" in sentence
 

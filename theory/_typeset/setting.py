@@ -66,7 +66,8 @@ def rule_latex(method: str | Method, hyper: Hyperparameters | None = None) -> La
     Parameters
     ----------
     method : a method or its name.
-    hyper : needed only where the step tests a hyper-parameter.  The text names the case that it shows.
+    hyper : needed only where the step tests a hyper-parameter.  The text names the case that it shows, unless a
+        switch at its default chooses it.
 
     Returns
     -------
@@ -88,12 +89,17 @@ def rule_latex(method: str | Method, hyper: Hyperparameters | None = None) -> La
         raise UsageError(f"{method.name} has no update rule in LaTeX: {reason}.") from None
 
 
+def _untouched_switches(method: Method, hyper: Hyperparameters) -> frozenset[str]:
+    """Those at their defaults.  The method's name stands for these, so a reader need not learn of them."""
+    defaults = {name: value for name, value in method.hyper._field_defaults.items() if name in method._switches}
+    return frozenset(name for name, value in defaults.items() if hyper.get(name, value) == value)
+
+
 def _rule(method: Method, hyper: Hyperparameters, noisy: bool, names: Names = USUAL_NAMES) -> list[Block]:
     schedules = {name: value for name, value in hyper.items() if isinstance(value, (list, tuple))}
     first = {name: value[0] if isinstance(value, (list, tuple)) else value for name, value in hyper.items()}
-    rule = update_rule(
-        method.program, method.hypers(**first), noisy, schedules, names._replace(kept=tuple(method.start))
-    )
+    names = names._replace(kept=tuple(method.start), untouched=_untouched_switches(method, hyper))
+    rule = update_rule(method.program, method.hypers(**first), noisy, schedules, names)
     legend = [Paragraph(f"Here {'; '.join(rule.meanings)}.")] if rule.meanings else []
     return [Display(rule.rows), *legend]
 
@@ -182,6 +188,8 @@ class Setting:
 
     def _is_read(self, name: str, rule: str) -> bool:
         """Whether the theorem may depend on a hyper-parameter.  A user's measure may read any."""
+        if self.method and name in _untouched_switches(self.method, self.data["hyper"]):
+            return parameter_symbol(name) in rule
         measures = [self.data.get(key, "distance") for key in ("measure", "initial")]
         are_plain = all(isinstance(one, str) and one in QUANTITIES and measure_of_ours(one) for one in measures)
         return not (rule.strip() and are_plain) or name == "tau" or parameter_symbol(name) in rule
@@ -191,7 +199,8 @@ class Setting:
             if isinstance(value, Sequence):
                 steps = ", ".join(f"${as_typed(item)}$" for item in value)
                 return f"${parameter_symbol(name)} =$ {steps} in turn"
-            return f"${parameter_symbol(name)} = {as_typed(value)}$"
+            is_switch = self.method is not None and name in self.method._switches
+            return "the option " * is_switch + f"${parameter_symbol(name)} = {as_typed(value)}$"
 
         fixed = [name for name in self.data["hyper"] if name not in self.parameters and self._is_read(name, rule)]
         values = [equation(*pair) for pair in self.data["hyper"].items() if pair[0] in fixed]

@@ -68,7 +68,7 @@ def contraction_theorem(statement: Statement, lower: float, upper: float, checke
     if statement.draws:
         before, after = (expected(statement, V) for V in (before, after))
     claim = Paragraph(
-        r"Then there is a Lyapunov function $V \ge 0$ of the state, which is quadratic in its fields and in gradients, "
+        r"Then there is a Lyapunov function $V \ge 0$ that is quadratic in the method's variables and in gradients, "
         "and linear in function values. Its values $V^t$ along the run satisfy, "
         rf"for all $k \ge {statement.warm_up_rounds}$,"
     )

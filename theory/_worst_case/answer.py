@@ -158,7 +158,7 @@ def _workers(setting: Setting, world: PepWorld) -> str:
         return "one worker"
     clauses = ["each worker has its own function" if world.own.each else "all workers have the same function"]
     if setting.unbiased or setting.sigma2:
-        clauses.append(f"n = {setting.n}, in expectation over independent draws")
+        clauses.append(f"n = {setting.n}, in expectation over the workers' draws")
     elif len(setting.eigenvalues) > 1:
         fewest = 2 * len(setting.eigenvalues)
         clauses.append(f"every n >= {fewest}, as in the instance; the upper bound also holds for fewer workers")

@@ -91,7 +91,8 @@ class Legend:
         text = (
             rf"${xi}{local}$ has the expectation $0$ {BEFORE}. Its square is at most $\sigma^2$, and that of its mean"
         )
-        text += r" at most $\sigma^2/n$, as the workers draw independently. Its deviation is no larger than the whole."
+        text += r" at most $\sigma^2/n$, as the workers' noises are independent given the past."
+        text += " Its deviation is no larger than the whole."
         if self._errors(are_unbiased=False):
             text += " A compressor's own draws are independent of the past, so its error on such a vector is one too."
         if self.notation.matrices:
@@ -115,7 +116,7 @@ class Legend:
         text = f"the error {letters}" if len(names) == 1 else f"each of the errors {letters}"
         text += f" has the expectation $0$ {BEFORE}. Its square is bounded as assumed"
         if any(notation.call(name)[0] == "compress" for name in names):
-            text += ", and the mean of the workers' independent errors has the further factor $1/n$"
+            text += ". The workers' errors are independent given the past, so their mean has the further factor $1/n$"
         return f"{text}."
 
     def _compressor(self) -> str:

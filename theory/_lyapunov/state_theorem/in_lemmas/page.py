@@ -180,7 +180,7 @@ class _Proof:
         text = rf"${self.notation.item(['drawn', name])} = ({joins} - {share}) \bigl({argument}\bigr)$"
         if word != "sample":
             return text
-        sampled = "in a new, independent sample" if primes else "sampled"
+        sampled = "in a new sample, drawn independently of the past," if primes else "sampled"
         return (
             f"{text}, where ${joins}$ is $1$ if worker $i$ is {sampled} and else $0$, "
             f"and ${share} = {self.latex(probability)}$ is its probability"
