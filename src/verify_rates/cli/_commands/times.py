@@ -256,7 +256,7 @@ def _as_in_a_plan(
         n = n or len(places.names)
         given |= places.tables() if n == len(places.names) else places.slowest()
         if n != len(places.names):
-            note(f"note: all links are like the slowest one among the {len(places.names)} places.")
+            note(f"note: all links are taken to be like the slowest one among the {len(places.names)} places.")
     if not links and (n or 1) == 1:
         raise Unsupported("a collective without several workers")
     return given | {"n": n, "collective": question.USUAL_COLLECTIVE}
