@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.checks._attacks.last_resort.search import NOTHING_MEASURED, searched
 from verify_rates.checks._base.verdicts import Verdict, outcome
 from verify_rates.checks._by_runs.runs import check_run
 from verify_rates.checks._by_runs.small.check import case_at, check_small
@@ -76,6 +77,14 @@ def test_a_measure_that_is_zero_in_exact_arithmetic_meets_the_bound_zero():
         assert on_small(identity, small(x0, apart, gamma=gamma, N=30)) is Verdict.CONSISTENT
     drifts = claim("0", "consensus_error", method="local_sgd", initial="none")
     assert on_small(drifts, small(1.0, -1e-9, gamma=0.3, N=1, H=2)) is Verdict.REFUTED
+
+
+@pytest.mark.slow
+def test_a_search_that_finds_only_rounding_says_so():
+    identity = claim(
+        "0", untracked, method="gradient_tracking", initial="none", lets={"N": "4"}, when=("gamma <= 1/L",)
+    )
+    assert searched(identity, share=0.02).reason == NOTHING_MEASURED
 
 
 def test_problems_side_by_side_have_the_rounding_of_single_ones():

@@ -43,6 +43,7 @@ GROWING = 1.8  # the factor by which the ratio grows from one length to the next
 NOTICEABLE = 5.0  # a smaller constant that grows may still be on its way to its final value
 SUSPECT_EVIDENCE = 100.0  # an e-value of one sample
 NOTHING_MET = "no small problem met the claim's assumptions and conditions"
+NOTHING_MEASURED = "no run on a small problem had a finite error that counts against the bound, beyond rounding"
 
 
 @dataclass(frozen=True)
@@ -188,7 +189,8 @@ class _Search:
         tops = sorted((top for climb in self.climbs for top in climb.ranked), key=lambda top: -top.ratio)
         checks = self._checked(tops)
         if not checks:
-            return Searched(reason=next(iter(self.scout.refusals), NOTHING_MET), doubt=self.doubt)
+            nothing = NOTHING_MET if self.scout.pace is None else NOTHING_MEASURED
+            return Searched(reason=next(iter(self.scout.refusals), nothing), doubt=self.doubt)
         if not any(map(self._notices_damage, checks)):
             checks += self._checked(sorted(tops, key=lambda top: -top.ratio * damage(float(top.steps))))
         largest, closest = max(checks, key=lambda one: one[0])
