@@ -18,6 +18,7 @@ OWN = 0  # the number of the workers' function
 Number = int | Fraction
 Coefficients = dict[int, Fraction]
 Vector = tuple[Coefficients, ...]  # its mean and its deviation, over the unknowns or the registers
+Squares = list[tuple[Number, Vector]]  # a sum of squares, each with its coefficient
 Past = tuple[set[int], set[int]]  # the draws on which something depends: of its own worker, and of the others
 ZERO: Vector = ({}, {})
 
@@ -26,7 +27,7 @@ class Form(NamedTuple):
     """A sum of function values at points, and of squares."""
 
     values: list[tuple[Number, int]]
-    squares: list[tuple[Number, Vector]]
+    squares: Squares
 
 
 class Point(NamedTuple):

@@ -276,7 +276,7 @@ class Facts:
         """|W v|^2 <= s^2 |v|^2 for a deviation v, if all eigenvalues lie in [-s, s]."""
         v, spectrum = self.vector(deviation), self.problem.mixing
         _need(spectrum and matrix in self.step.matrices and not on_side(v, MEAN), "gossip shortens deviations")
-        low, high = (end * end for end in cast(list, spectrum))
+        low, high = (end * end for end in cast("list[Fraction]", spectrum))
         return square(high if high >= low else low, v) + square(-1, self.step.mapped(matrix, v))
 
     def local_sum(self, name: object, summand: object) -> Sum:

@@ -26,7 +26,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
 from fractions import Fraction
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from verify_rates.proofs_check._checker.algebra.scalars import Scalar, is_shown, is_shown_inside
 from verify_rates.proofs_check._checker.algebra.vectors import BOTH, DEVIATION, MEAN, OWN
@@ -35,7 +35,7 @@ from verify_rates.proofs_check._checker.in_formulas import scripts_at
 from verify_rates.proofs_check._checker.lemmas.letters import Letters
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS, Problem
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, SAMPLES, Call, Script
-from verify_rates.proofs_check.checker import Refused, _index, _list, _need
+from verify_rates.proofs_check.checker import Fields, Refused, _index, _list, _need
 
 AVERAGE, PARTIAL_SUM, IN_FLIGHT, DELAYED = "average", "partial sum", "in flight", "delayed"
 OF_EARLIER_ROUNDS = (IN_FLIGHT, DELAYED)
@@ -111,12 +111,13 @@ class Step:
     local_point : where local step j asks.
     """
 
-    def __init__(self, fields: dict, letters: Letters, relations: object) -> None:
-        assumed = {name for name, value in fields["problem"].items() if value is not None}
-        is_plain = fields.keys().isdisjoint({"choices", "first", "scale"})
+    def __init__(self, fields: Fields, letters: Letters, relations: object) -> None:
+        problem, start = cast("dict[str, object]", fields["problem"]), cast("list[int]", fields["start"])
+        assumed = {name for name, value in problem.items() if value is not None}
+        is_plain = {"choices", "first", "scale"}.isdisjoint(fields)
         _need(is_plain and assumed <= KNOWN, "lemmas do not cover these rounds or these assumptions")
         self.letters = letters
-        self.problem = Problem(fields["problem"], letters.values)
+        self.problem = Problem(problem, letters.values)
         self.has_one_matrix = "one matrix" in fields
         self.unknowns: list[Unknown] = []
         self.drawn: dict[str, Vector] = {}
@@ -126,10 +127,10 @@ class Step:
         self._clock = 0
         self._sample: Unknown | None = None
 
-        self.fields = [self._new(Unknown("field")) for _ in fields["start"]]
+        self.fields = [self._new(Unknown("field")) for _ in start]
         self.first_point = self._new(Unknown("start"), (MEAN,))
         self.minimiser = self._new(Unknown("minimiser"), (MEAN,))
-        self.first_state = [self.first_point if starts else {} for starts in fields["start"]]
+        self.first_state = [self.first_point if starts else {} for starts in start]
         self._relations = [self._relation(row) for row in _list(relations, "relations")]
         self.state = self._related(self.fields)
         self.outcomes = self._round(fields)
@@ -281,12 +282,12 @@ class Step:
             results.append(self._result(f"{number}.{k}", call, self._read(call.argument, [{}, *state, *results])))
         return [self._read(v, [{}, *state, *results]) for v in script.vectors]
 
-    def _round(self, fields: dict) -> list[tuple[Scalar, list[Vector]]]:
+    def _round(self, fields: Fields) -> list[tuple[Scalar, list[Vector]]]:
         scripts = [Script(one, len(self.state), WORDS) for one in scripts_at(fields["steps"], self.letters.values)]
         if "summed" in fields:
             return [(ONE, self._local_steps(*scripts))]
         if "coins" in fields:
-            return self._with_coins(scripts, [self.letters.of(p) for p in fields["coins"]])
+            return self._with_coins(scripts, [self.letters.of(p) for p in cast("list[str]", fields["coins"])])
         state = self.state
         for number, script in enumerate(scripts):
             state = self._run(number, script, state, [])

@@ -34,7 +34,7 @@ from verify_rates.proofs_check._checker.sentence import Accepted, described
 from verify_rates.proofs_check._checker.steps.problem import _present
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check._checker.theorems import scaled
-from verify_rates.proofs_check.checker import Refused, _keys, _list, _need
+from verify_rates.proofs_check.checker import Fields, Refused, _keys, _list, _need
 
 OF_THE_ROUND = ("relations", "arguments", "updates", "virtual", "virtual step")
 FIELDS = ("limits", "bound", *OF_THE_ROUND, "named", "functions", "lines", "sum")
@@ -58,28 +58,35 @@ LOCAL_STEPS = Parameter("H", 0, Limit("1", is_included=True), [])
 MAX_LINES = 400
 
 
-def subject_of_lemmas(fields: dict) -> dict:
+def _part(fields: Fields, name: str) -> Fields:
+    return cast(Fields, fields[name])
+
+
+def subject_of_lemmas(fields: Fields) -> dict[str, object]:
     """The fields that state the method of the lemmas, without a bound."""
-    wider = fields[LEMMAS].get("wider", {})
+    wider = cast("dict[str, object]", _part(fields, LEMMAS).get("wider", {}))
     _keys(wider, _present(wider, WIDER), "the wider statement")
     _need(wider.keys() <= fields.keys(), "the wider statement has the rounds of the first")
     own = {name: value for name, value in fields.items() if name not in (LEMMAS, "pieces", "decreasing")} | wider
-    are_named_alike = all(own["about"][name] == fields["about"][name] for name in ("method", "measure"))
+    are_named_alike = all(_part(own, "about")[name] == _part(fields, "about")[name] for name in ("method", "measure"))
     _need(are_named_alike, "the lemmas are about another method or measure")
     return own | {"bound": NO_BOUND, "lag": 0}
 
 
-def _parameters(fields: dict) -> list[Parameter]:
+def _parameters(fields: Fields) -> list[Parameter]:
     """All but the step size.  H takes the place of the letter that bounds 1 - 1/H."""
     parameters = parameters_of(fields["parameters"])
     _need(parameters.pop(STEP_SIZE).low == Limit("0", is_included=False), "lemmas are about all short step sizes")
     if "summed" not in fields:
         _need("H" not in parameters, "H counts local steps")
         return list(parameters.values())
-    return [*(one for name, one in parameters.items() if name != fields["summed"][1]), LOCAL_STEPS]
+    return [
+        *(one for name, one in parameters.items() if name != cast("list[object]", fields["summed"])[1]),
+        LOCAL_STEPS,
+    ]
 
 
-def check_lemmas(certificate: dict) -> Accepted:
+def check_lemmas(certificate: Fields) -> Accepted:
     """What the field "lemmas" proves.  Refused unless every line follows, and the lemmas give its bound."""
     data = _keys(certificate[LEMMAS], (*FIELDS, *_present(certificate[LEMMAS], ("wider",))), "the lemmas")
     fields = subject_of_lemmas(certificate)
@@ -87,7 +94,7 @@ def check_lemmas(certificate: dict) -> Accepted:
     parameters = _parameters(fields)
     letters = Letters(parameters, data["limits"])
     proof = _Proof(Step(fields, letters, data["relations"]), statement.subject, data)
-    _need(statement.subject.usual_measure == fields["about"]["measure"], "lemmas bound a usual measure")
+    _need(statement.subject.usual_measure == _part(fields, "about")["measure"], "lemmas bound a usual measure")
     proof.check()
 
     statement.subject.problem.used |= proof.step.problem.used
@@ -99,9 +106,9 @@ def check_lemmas(certificate: dict) -> Accepted:
     return said._replace(parameters=(*parameters, step_size), hyper=hyper, assumptions=[*said.assumptions, *whole])
 
 
-def raising_lines(certificate: dict) -> set[tuple[int, int]]:
+def raising_lines(certificate: Fields) -> set[tuple[int, int]]:
     """The lines of accepted lemmas that are larger than their moves make them, by lemma and line from 1."""
-    data, fields = certificate[LEMMAS], subject_of_lemmas(certificate)
+    data, fields = _part(certificate, LEMMAS), subject_of_lemmas(certificate)
     step = Step(fields, Letters(_parameters(fields), data["limits"]), data["relations"])
     proof = _Proof(step, scaled(fields).subject, data)
     proof.check()
@@ -109,7 +116,7 @@ def raising_lines(certificate: dict) -> set[tuple[int, int]]:
 
 
 class _Proof:
-    def __init__(self, step: Step, subject: Subject, data: dict) -> None:
+    def __init__(self, step: Step, subject: Subject, data: Fields) -> None:
         self.step = step
         self.subject = subject
         self.data = data
@@ -189,7 +196,7 @@ class _Proof:
                 return square(c, less(step.first_point, step.minimiser))
             return self.read.value(c, step.first_point)
 
-        return [one for name, c in cast(dict, multiples).items() for one in terms(name, factor * self.number(c))]
+        return [one for name, c in cast(Fields, multiples).items() for one in terms(name, factor * self.number(c))]
 
     def _measure(self) -> Sum:
         step = self.step
@@ -201,7 +208,7 @@ class _Proof:
         _need(step.problem.convex, "nonconvex functions have no x*")
         return square(1, less(x, step.minimiser))
 
-    def _check_mean(self, data: dict) -> None:
+    def _check_mean(self, data: Fields) -> None:
         V, P = self.read.functions[0], self.number(data["progress"])
         _need(is_shown(P, strictly=True) and self.bound["factor"] == "1", "a mean has progress, and no factor")
         fall = V + times(-1, self.read.after(V)) + times(-P, self._measure())
@@ -209,14 +216,14 @@ class _Proof:
         start = self._multiples(P, self.bound["start"], has_start=True)
         self._require(start + times(-1, self.read.first(V)), data["start"], "the start")
 
-    def _check_last(self, data: dict) -> None:
+    def _check_last(self, data: Fields) -> None:
         rho, r, K = 1 - self.number(self.bound["factor"]), self.number(data["rate"]), self.number(data["times"])
         _need(is_shown(rho, strictly=True) and is_shown(1 - r) and is_shown(K), "0 < rho, r <= 1 and 0 <= K are due")
         self.step.letters.require_below(rho, r, data["slower"])
         for total, lemmas, what in self._of_the_last(data, rho, r, K):
             self._require(total, lemmas, what)
 
-    def _of_the_last(self, data: dict, rho: Scalar, r: Scalar, K: Scalar) -> Iterator[tuple[Sum, object, str]]:
+    def _of_the_last(self, data: Fields, rho: Scalar, r: Scalar, K: Scalar) -> Iterator[tuple[Sum, object, str]]:
         read, multiples = self.read, self._multiples
         V, Y = read.functions
         fall = times(1 - rho, V) + times(-1, read.after(V)) + multiples(1, data["cost"])

@@ -43,7 +43,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     DEVIATION,
     MEAN,
     ZERO,
-    Number,
+    Squares,
     Vector,
     added,
     deviation_of,
@@ -52,7 +52,6 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
 from verify_rates.proofs_check._checker.steps.scripts import ON_DIRECTED_GRAPHS, Script
 from verify_rates.proofs_check.checker import _keys, _list, _need, fraction
 
-Squares = list[tuple[Number, Vector]]  # their sum is at most 0
 NewUnknown = Callable[[Vector, int], Vector]  # on one side; it depends on the draws that the given vector depends on
 DIRECTED_WORDS = (*ON_DIRECTED_GRAPHS, "perron_mean")
 OTHER_ROUNDS = ("coins", "choices", "first coins", "summed", "run", "shift", "decreasing")

@@ -38,9 +38,9 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import cast
 
-from verify_rates.proofs_check._checker.algebra.vectors import ZERO, Number, Vector, added, mean_of
+from verify_rates.proofs_check._checker.algebra.vectors import ZERO, Number, Squares, Vector, added, mean_of
 from verify_rates.proofs_check._checker.steps.problem import Problem
-from verify_rates.proofs_check._checker.steps.queues import Squares, States, discount, drawn_part
+from verify_rates.proofs_check._checker.steps.queues import States, discount, drawn_part
 from verify_rates.proofs_check._checker.steps.running import Running
 from verify_rates.proofs_check.checker import Refused, _need
 

@@ -56,6 +56,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     MEAN,
     ZERO,
     Number,
+    Squares,
     Vector,
     added,
     deviation_of,
@@ -69,7 +70,6 @@ from verify_rates.proofs_check.checker import _list, _need
 KAPPA = Fraction(4, 3)
 OF_THE_SUM = 4  # the number of the last condition
 States = tuple[Sequence[Vector], Sequence[Vector]]  # before and after a round
-Squares = list[tuple[Number, Vector]]
 
 
 class Queue(NamedTuple):

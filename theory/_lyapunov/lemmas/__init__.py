@@ -3,6 +3,7 @@
 The input is the statement of a certificate, and the output its field "lemmas".  Nothing here is trusted, and nothing
 here is shared with the checker.  The files, in the order of their work:
 
+    data                the types of what is read and written
     scalars, letters    coefficients as polynomials in the parameters' shares; their formulas
     vectors, round      vectors over unknowns; one round on them, and the relations between the fields
     candidates          the virtual sequence, and the squares that the Lyapunov function may hold

@@ -11,8 +11,8 @@ from collections.abc import Iterator, Mapping
 from fractions import Fraction
 
 from verify_rates.theory._lyapunov.lemmas.candidates import candidates, queues_of
+from verify_rates.theory._lyapunov.lemmas.data import Statement
 from verify_rates.theory._lyapunov.lemmas.descent import Lemmas
-from verify_rates.theory._lyapunov.lemmas.letters import Data
 from verify_rates.theory._lyapunov.lemmas.limits import Limits, Need
 from verify_rates.theory._lyapunov.lemmas.lines import Lemma, Line, Sum, Term, Use, collected
 from verify_rates.theory._lyapunov.lemmas.round import round_of
@@ -157,11 +157,11 @@ def _common_rate(lemmas: Mapping[Term, Lemma]) -> Scalar:
     return down(Product(min(gap.size for gap in gaps) / 4, powers).value)
 
 
-def drafts(fields: Data) -> Iterator[Draft]:
+def drafts(fields: Statement) -> Iterator[Draft]:
     """The proofs that the candidates give for the method of a certificate.  NoLemmas if there is none."""
     take = "mean" if fields["take"] == "mean_of_steps" and len(fields["steps"]) == 1 else fields["take"]
     is_convex = fields["problem"]["functions"] != "smooth"
-    ways = [one for one in BY_DISTANCE.get((fields["about"]["measure"], take), ()) if is_convex or not one]
+    ways = [one for one in BY_DISTANCE.get((str(fields["about"]["measure"]), take), ()) if is_convex or not one]
     if not ways:
         raise NoLemmas("the moves do not cover this measure")
     step = round_of(fields)

@@ -10,8 +10,9 @@ import ast
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
+from verify_rates.theory._lyapunov.lemmas.data import Statement
 from verify_rates.theory._lyapunov.lemmas.scalars import (
     COUNT,
     GAMMA,
@@ -27,8 +28,6 @@ from verify_rates.theory._lyapunov.lemmas.scalars import (
 )
 from verify_rates.theory._symbolic.assumptions.letters import Range
 
-Data = dict[str, Any]  # fields of a certificate, as JSON has them
-COMPLEMENTS = "complements"  # a field for the search alone: the parameters in (0, 1) whose hard end is 1
 OPERATIONS = {ast.Add: Scalar.__add__, ast.Sub: Scalar.__sub__, ast.Mult: Scalar.__mul__, ast.Div: Scalar.__truediv__}
 
 
@@ -58,16 +57,16 @@ class Letter(NamedTuple):
         }[self.range]
 
 
-def letters_of(fields: Data) -> list[Letter]:
+def letters_of(fields: Statement) -> list[Letter]:
     """All parameters but the step size.  H takes the place of the letter that bounds 1 - 1/H."""
     *others, _ = fields["parameters"]
-    share_of_steps = fields.get("summed", [None, None])[1]
+    share_of_steps = fields["summed"][1] if "summed" in fields else None
     letters = []
     for parameter in (one for one in others if one["name"] != share_of_steps):
         name, (relation, low), highs = parameter["name"], parameter["low"], parameter["highs"]
         if not highs:
             kind = Range.ODDS if low == "0" else Range.RECIPROCAL
-        elif relation == "<=" or (highs[0][0] == "<" and name in fields.get(COMPLEMENTS, ())):
+        elif relation == "<=" or (highs[0][0] == "<" and name in fields.get("complements", ())):
             kind = Range.COMPLEMENT
         else:
             kind = Range.SHARE

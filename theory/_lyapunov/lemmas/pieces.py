@@ -122,7 +122,7 @@ class Pieces:
         return self._parts[v]
 
     def _of_this_round(self, v: Vec) -> list[Part]:
-        found: dict[tuple[Piece, tuple[str, ...], Scalar], Vec] = defaultdict(Vec)
+        of_pieces: dict[tuple[Piece, tuple[str, ...], Scalar], Vec] = defaultdict(Vec)
         for side in (side for side in SIDES if v.on(side)):
             span, pairs = self._span(v.on(side), side)
             shares = span.coefficients(v.on(side))
@@ -130,8 +130,8 @@ class Pieces:
                 raise NoLemmas("a vector of the step is no sum of terms that have a bound")
             for k, c in sorted(shares.items()):
                 piece, maps = pairs[k]
-                found[piece, maps, c] += self.step.mapped(maps, piece.whole.on(side))
-        parts = [Part(c, vector, piece, maps) for (piece, maps, c), vector in found.items()]
+                of_pieces[piece, maps, c] += self.step.mapped(maps, piece.whole.on(side))
+        parts = [Part(c, vector, piece, maps) for (piece, maps, c), vector in of_pieces.items()]
         return sorted(self._with_whole_norms(parts), key=lambda part: part.piece.role.value)
 
     def _with_whole_norms(self, parts: list[Part]) -> list[Part]:

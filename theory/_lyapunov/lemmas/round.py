@@ -13,9 +13,10 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from typing import Any
+from typing import cast
 
-from verify_rates.theory._lyapunov.lemmas.letters import Data, Letters, letters_of
+from verify_rates.theory._lyapunov.lemmas.data import Constants, OverRegisters, Statement
+from verify_rates.theory._lyapunov.lemmas.letters import Letters, letters_of
 from verify_rates.theory._lyapunov.lemmas.scalars import ONE, ZERO, NoLemmas, Scalar, is_at_least_zero
 from verify_rates.theory._lyapunov.lemmas.vectors import MEAN, NOTHING, SIDES, Key, Span, Vec, vector_sum
 
@@ -66,20 +67,23 @@ def is_matrix(name: str) -> bool:
 class Problem:
     """The constants of a certificate's problem."""
 
-    def __init__(self, data: Data, letters: Letters) -> None:
+    def __init__(self, data: Constants, letters: Letters) -> None:
         self.data = {name: value for name, value in data.items() if value is not None}
         if others := sorted(self.data.keys() - COVERED):
             raise NoLemmas(f"the moves do not cover the assumption {others[0]!r}")
-        self._read = letters.read
+        self._letters = letters
         self.is_convex = data["functions"] != "smooth"
-        self.n = letters.read(data["n"])
-        self.mu = letters.read(data.get("pl") or data["mu"])
+        self.n = self._read(data["n"])
+        self.mu = self._read(data.get("pl") or data["mu"])
+
+    def _read(self, formula: object) -> Scalar:
+        return self._letters.read(cast(str, formula))
 
     def constant(self, name: str) -> Scalar:
         return self._read(self.data[name])
 
     def of_compressor(self, is_shared: bool) -> dict[str, Scalar]:
-        own = self.data.get("downlink", self.data) if is_shared else self.data
+        own = cast(Constants, self.data.get("downlink", self.data)) if is_shared else self.data
         constants = {name: self._read(own[name]) for name in ("delta", "omega") if name in own}
         return constants | ({"Delta2": ONE} if "Delta2" in own else {})
 
@@ -88,14 +92,14 @@ class Problem:
         """The share of a squared deviation that a matrix may leave."""
         if "mixing" not in self.data:
             raise NoLemmas("nothing is assumed of the mixing matrix")
-        low, high = (self._read(end) ** 2 for end in self.data["mixing"])
+        low, high = (self._read(end) ** 2 for end in cast("Sequence[str]", self.data["mixing"]))
         return high if is_at_least_zero(high - low) else low
 
 
 class Round:
     """The state before a round, and after each of its outcomes.  The unknown k is the field k."""
 
-    def __init__(self, fields: Data, relations: Relations) -> None:
+    def __init__(self, fields: Statement, relations: Relations) -> None:
         self.fields = fields
         self.letters = Letters(letters_of(fields))
         self.problem = Problem(fields["problem"], self.letters)
@@ -222,7 +226,7 @@ class Round:
                 return self.mapped([DELAYED], v)
         raise NoLemmas(f"the moves do not cover the operation {word!r}")
 
-    def _read(self, v: Any, registers: Sequence[Vec]) -> Vec:
+    def _read(self, v: OverRegisters, registers: Sequence[Vec]) -> Vec:
         return vector_sum(registers[k].on(side).times(self.letters.read(c)) for side in SIDES for k, c in v[side])
 
     def _run(self, number: int, state: Sequence[Vec], results: list[Vec]) -> list[Vec]:
@@ -285,7 +289,7 @@ def is_earlier(key: Key) -> bool:
     return any(name in OF_EARLIER_ROUNDS for name in key.maps)
 
 
-def model_of(fields: Data) -> int:
+def model_of(fields: Statement) -> int:
     """The field at whose mean a usual measure is taken."""
     measure = fields["measure"]
     point = measure["calls"][0][1] if measure["calls"] else measure["forms"][0]["squares"][0][1]
@@ -310,7 +314,7 @@ def _relations_of(states: Sequence[Sequence[Vec]], order: Sequence[int]) -> Rela
     return relations
 
 
-def round_of(fields: Data) -> Round:
+def round_of(fields: Statement) -> Round:
     """The round on the states that runs can reach."""
     model = model_of(fields)
     order = [model, *(k for k in range(len(fields["start"])) if k != model)]

@@ -129,5 +129,5 @@ class Span:
             return None
         own = -way[Key(-1, MEAN)]
         shares = {key.unknown: c.over(own) for key, c in way.entries.items() if key.unknown >= 0}
-        found = {number: c for number, c in shares.items() if c is not None}
-        return found if len(found) == len(shares) else None
+        polynomials = {number: c for number, c in shares.items() if c is not None}
+        return polynomials if len(polynomials) == len(shares) else None

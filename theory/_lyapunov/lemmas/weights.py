@@ -51,15 +51,15 @@ class Weighed(NamedTuple):
 
 def needed_lemmas(lemmas: Lemmas, terms: Sequence[Term]) -> dict[Term, Lemma]:
     """Those that pay for these terms, and for the terms that they bring."""
-    found: dict[Term, Lemma] = {}
+    needed: dict[Term, Lemma] = {}
     waiting = list(terms)
     for term in waiting:
-        if (owner := lemmas.owner(term)) and owner not in found:
-            if len(found) == MOST_TERMS:
+        if (owner := lemmas.owner(term)) and owner not in needed:
+            if len(needed) == MOST_TERMS:
                 raise NoLemmas(f"the Lyapunov function needs more than {MOST_TERMS} terms")
-            found[owner] = lemmas.of(owner)
-            waiting += found[owner].end
-    return found
+            needed[owner] = lemmas.of(owner)
+            waiting += needed[owner].end
+    return needed
 
 
 def gap_of(c: Scalar) -> Scalar:
@@ -122,8 +122,8 @@ class Weigher:
         """That with the longest step.  Weights keep factors such as 1 - delta where they can."""
         for keeps_vanishing in (True, False):
             self._tried = 0
-            if found := list(itertools.islice(self._ways({}, keeps_vanishing), MOST_ORDERS)):
-                return found[0] if len(found) == 1 else min(found, key=lambda one: _cost(one, other_needs))
+            if choices := list(itertools.islice(self._ways({}, keeps_vanishing), MOST_ORDERS)):
+                return choices[0] if len(choices) == 1 else min(choices, key=lambda one: _cost(one, other_needs))
         raise NoLemmas(NOT_SMALL)
 
     def _flows(self, weights: Mapping[Term, Scalar], term: Term) -> list[Scalar]:

@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import cast
 
+from verify_rates.theory._lyapunov.lemmas.data import Bound, Claimed, Conclusion
 from verify_rates.theory._lyapunov.lemmas.draft import Draft, constants_of
-from verify_rates.theory._lyapunov.lemmas.letters import Data
 from verify_rates.theory._lyapunov.lemmas.limits import Need
 from verify_rates.theory._lyapunov.lemmas.lines import PRODUCT, VALUE, Line, Term, Use
 from verify_rates.theory._lyapunov.lemmas.pieces import common_factor, drift_of
@@ -35,7 +35,7 @@ def _factor_in_front(coefficients: Sequence[Scalar]) -> Scalar:
     return -c if is_at_least_zero(-c) and not all(are_negative) else c
 
 
-def bound_of(draft: Draft) -> Data:
+def bound_of(draft: Draft) -> Claimed:
     """The limits and the bound."""
     letters = draft.lemmas.step.letters
 
@@ -43,8 +43,12 @@ def bound_of(draft: Draft) -> Data:
         are_positive = {name: all(one.size > 0 for one in summands(c)) for name, c in multiples.items()}
         return {name: letters.sum(summands(c) if are_positive[name] else above(c)) for name, c in multiples.items()}
 
-    bound = {"factor": letters.sum(summands(1 - draft.decay)), "start": sums(draft.start), "floor": sums(draft.floor)}
-    return {"limits": [[power, letters.sum([one])] for power, one in draft.limits.products()], "bound": bound}
+    bound: Bound = {
+        "factor": letters.sum(summands(1 - draft.decay)),
+        "start": sums(draft.start),
+        "floor": sums(draft.floor),
+    }
+    return {"limits": [(power, letters.sum([one])) for power, one in draft.limits.products()], "bound": bound}
 
 
 class _Vectors:
@@ -204,14 +208,14 @@ class _Writer:
     def _multiples(self, terms: Mapping[Term, Scalar]) -> dict[str, str]:
         return {name: self.formula(c) for name, c in constants_of(dict(terms)).items()}
 
-    def conclusion(self) -> Data:
+    def conclusion(self) -> Conclusion:
         """Write all lemmas, and say how they give the bound."""
         draft, lemmas = self.draft, self.draft.lemmas
         self.lemma(_alone("next", self.term(lemmas.own)), lemmas.descent.lines)
         for term in self.named:
             lemma = lemmas.of(term)
             self.lemma([["1", self.term(term)]] if lemma.is_bound else _alone("next", self.term(term)), lemma.lines)
-        data: Data = {"descent": self._of_sum(0, draft.decay, draft.first, [Use("lemma", (0,))])}
+        data: Conclusion = {"descent": self._of_sum(0, draft.decay, draft.first, [Use("lemma", (0,))])}
         if draft.measure is None:
             data["progress"] = self.formula(draft.progress)
         else:
@@ -224,9 +228,10 @@ class _Writer:
             data["slower"] = draft.limits.written(draft.slower.ratio)
         first: Written = [["1", ["first", ["function", k]]] for k, function in enumerate(draft.functions) if function]
         is_evident = len(draft.at_start) == 1 and draft.at_start[0].terms == [(ONE, draft.at_start[0].terms[0][1])]
-        return data | {"start": [] if is_evident else self.lemma(first, draft.at_start)}
+        data["start"] = [] if is_evident else self.lemma(first, draft.at_start)
+        return data
 
-    def arguments(self) -> Data:
+    def arguments(self) -> dict[str, Written]:
         """What each call reads."""
         step = self.step
         read = {unknown.call: unknown.argument for unknown in step.unknowns if unknown.call} | step.items
@@ -234,13 +239,14 @@ class _Writer:
         return {name: self.vectors.plain(v) for name, v in read.items()}
 
 
-def written(draft: Draft) -> Data:
+def written(draft: Draft) -> dict[str, object]:
     """The field "lemmas"."""
     writer = _Writer(draft)
     step, vectors = writer.step, writer.vectors
     relations = sorted(step.relations.items())
     conclusion = writer.conclusion()
-    return bound_of(draft) | {
+    return {
+        **bound_of(draft),
         "relations": [[k, side, [[writer.formula(c), j] for j, c in own.items()]] for (k, side), own in relations],
         "arguments": writer.arguments(),
         "updates": [list(map(vectors.plain, state)) for _, state in step.outcomes],

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from typing import cast
 
+from verify_rates.theory._lyapunov.lemmas.data import Use, Written
 from verify_rates.theory._lyapunov.lemmas.round import IN_FLIGHT
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.notation import ERROR, NOISE, SAMPLE, Notation, norm, product
 from verify_rates.theory._symbolic.assumptions.sentences import listed
@@ -45,12 +47,12 @@ class Legend:
         self.notation = notation
         self.problem = {name: value for name, value in notation.subject["problem"].items() if value is not None}
         self.latex = notation.formulas.latex
-        self.uses: dict[str, list[list]] = {}
+        self.uses: dict[str, list[Use]] = {}
         for move, uses, _ in (line for _, *lines in notation.lemmas["lines"] for line in lines):
             self.uses.setdefault(move, []).extend(uses)
 
     def _facts(self, move: str) -> set[str]:
-        return {use[1] for use in self.uses[move]}
+        return {cast(str, use[1]) for use in self.uses[move]}
 
     def _definition(self) -> str:
         text = "the equations above are put in."
@@ -68,7 +70,7 @@ class Legend:
         return text
 
     def _three_points(self) -> str:
-        mu = self.latex(self.problem["mu"])
+        mu = self.latex(cast(str, self.problem["mu"]))
         left = rf"${product(OFFSET, AT_Y)} \ge F(z)"
         far = f"- L {norm('y - z')}$ at a shared $z$"
         reason = r"convexity between $y$ and $x^\star$, and smoothness between $y$ and $z$"
@@ -139,7 +141,7 @@ class Legend:
         return text + joins * ("joins" in self._facts("sampling")) + others
 
     def _gossip(self) -> str:
-        size = "s^2" if self.problem["mixing"][1] == "s" else r"\varsigma^2"
+        size = "s^2" if cast("Sequence[str]", self.problem["mixing"])[1] == "s" else r"\varsigma^2"
         largest = r", where $\varsigma$ is the largest absolute value in the assumed range of eigenvalues"
         where = "" if size == "s^2" else largest
         return rf"${norm(f'W {DEVIATION}')} \le {size} {norm(DEVIATION)}${where}."
@@ -148,7 +150,8 @@ class Legend:
         """Each queue as a sum of messages, and the vector of the state that telescopes in it."""
         notation = self.notation
         sentences = []
-        for _, _, _, _, place, call, potential in self.uses["in flight"]:
+        for use in self.uses["in flight"]:
+            place, call, potential = cast("tuple[int, str, Written]", use[4:])
             queue = notation.item(["field", place])
             text = f"${queue} = {notation.item(['map', IN_FLIGHT, notation.lemmas['arguments'][call]])}$"
             if potential:
@@ -186,7 +189,7 @@ class Legend:
         }
         if move in own:
             return own[move]()
-        mu = self.latex(self.problem.get("pl", self.problem["mu"]))
+        mu = self.latex(cast(str, self.problem.get("pl", self.problem["mu"])))
         reason = ", by strong convexity" * ("pl" not in self.problem)
         others = {"PL": rf"${norm(GRADIENT)} \ge 2 {mu} F(y)$ {AT_SHARED}{reason}."}
         return (FIXED | others | self._of_windows()).get(move, "")

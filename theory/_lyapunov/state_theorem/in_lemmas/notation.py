@@ -5,17 +5,17 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby
-from typing import Any
+from typing import cast
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._traced.latex import PER_WORKER, _of_worker, field_symbol, parameter_symbol
+from verify_rates.theory._lyapunov.lemmas.data import Call, Constants, Item, Written
 from verify_rates.theory._lyapunov.lemmas.round import AVERAGE, DELAYED, IN_FLIGHT, PARTIAL_SUM, model_of
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import MINUS, Formulas, Summand
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import TheoremOfLemmas
 from verify_rates.theory._lyapunov.state_theorem.monomials import factor
 from verify_rates.theory._typeset.sums import NORM, times, total
 
-Written = Sequence[Any]  # a vector, a sum, an item or a term of the certificate
 SPARE_LETTERS = ("xi", "psi", "chi", "phi", "nu", "kappa", "pi", "theta")
 CAPITALS = ("Gamma", "Xi", "Psi", "Phi", "Theta", "Lambda")
 LOCAL_GRADIENT = ["gradient", [["1", ["local point"]]]]
@@ -32,6 +32,11 @@ def norm(vector: str) -> str:
 def product(first: str, second: str) -> str:
     """The mean product."""
     return rf"\langle\!\langle {first}, {second} \rangle\!\rangle"
+
+
+def pairs_of(written: Written) -> Sequence[tuple[str, Item]]:
+    """The coefficients of a vector or a sum, each with its item or term."""
+    return cast("Sequence[tuple[str, Item]]", written)
 
 
 class Notation:
@@ -71,7 +76,7 @@ class Notation:
             count += self.call(name)[0] == "sample"
             self.samples[name] = "'" * (count - 1)
         self.matrices: dict[str, str] = {}
-        local: list[Written] = [LOCAL_GRADIENT, *[["drawn", "0.0"]] * ("0.0" in self.draws)] * self.is_summed
+        local: list[Item] = [LOCAL_GRADIENT, *[["drawn", "0.0"]] * ("0.0" in self.draws)] * self.is_summed
         self.averages = [(item, self._spare_letter(CAPITALS)) for item in local]
 
     def _spare_letter(self, names: Sequence[str] = SPARE_LETTERS) -> str:
@@ -81,10 +86,10 @@ class Notation:
         self._taken.add(letter)
         return letter
 
-    def call(self, name: str) -> Written:
+    def call(self, name: str) -> Call:
         """A call of the scripts, by its name."""
         step, number = map(int, name.split("."))
-        return list(self.subject["steps"][step]["calls"][number])
+        return self.subject["steps"][step]["calls"][number]
 
     def calls_of(self, kind: str) -> list[str]:
         """The names of those that draw noise, an error or a sample, in their order."""
@@ -101,28 +106,31 @@ class Notation:
     def is_unbiased(self, name: str) -> bool:
         """Whether that compressor is."""
         problem = self.subject["problem"]
-        return (problem["downlink"] if self._is_on_downlink(name) else problem).get("omega") is not None
+        return (cast(Constants, problem["downlink"]) if self._is_on_downlink(name) else problem).get(
+            "omega"
+        ) is not None
 
     # --- vectors -----------------------------------------------------------------------------------------------------
 
     def is_shared(self, vector: Written) -> bool:
         """Whether it is written so that all workers have the same."""
 
-        def of_item(kind: str, *details: Any) -> bool:
-            if kind == "field":
-                return self.kinds[details[0]] not in PER_WORKER
-            if kind == "drawn":
-                return bool(self.call(details[0])[0] == "compress_shared")
-            if kind in ("group", "next", "map"):
-                return self.is_shared(details[-1])
-            return kind in ("mean", "virtual", "start", "minimiser")
+        def of_item(item: Item) -> bool:
+            match item:
+                case ["field", int(place)]:
+                    return self.kinds[place] not in PER_WORKER
+                case ["drawn", str(name)]:
+                    return self.call(name)[0] == "compress_shared"
+                case ["group" | "next" | "map", *_, list(inner)]:
+                    return self.is_shared(inner)
+            return item[0] in ("mean", "virtual", "start", "minimiser")
 
-        return all(of_item(*item) for _, item in vector)
+        return all(of_item(item) for _, item in pairs_of(vector))
 
-    def _letter(self, item: Written, side: str, time: str, index: str) -> str:
+    def _letter(self, item: Item, side: str, time: str, index: str) -> str:
         """A field or a draw, its mean or its deviation."""
         kind, name = item
-        letter = self.letters[name] if kind == "field" else self.draws[name]
+        letter = self.letters[cast(int, name)] if kind == "field" else self.draws[cast(str, name)]
         bare = letter.rstrip("'")
         primes = letter.removeprefix(bare)
         if self.is_shared([["1", item]]):
@@ -148,6 +156,7 @@ class Notation:
 
     def _averaged(self, vector: Written) -> str:
         """The letter for the average of the local gradients or of their noises, if it is one of these."""
+        side: str
         match vector:
             case [["1", ["mean" | "deviation" as side, [["1", item]]]]]:
                 pass
@@ -174,12 +183,12 @@ class Notation:
             return rf"({inner})^{{[\tau]}}"
         return self.matrices.setdefault(name, "W" + "'" * len(self.matrices)) + f" {enclosed}"
 
-    def item(self, item: Written, time: str = "", index: str = "j", side: str = "") -> str:
+    def item(self, item: Item, time: str = "", index: str = "j", side: str = "") -> str:
         """``time`` is a superscript of the fields, and ``index`` counts the local steps."""
         match item:
             case ["field" | "drawn", _]:
                 return self._letter(item, side, time, index)
-            case ["gradient", point]:
+            case ["gradient", list(point)]:
                 return self._gradient(point, side, time, index)
             case ["mean" | "deviation" as own, [["1", ["field" | "drawn" | "gradient", _] as inner]]]:
                 return self.item(inner, time, index, own)
@@ -193,11 +202,11 @@ class Notation:
                 return "x^0"
             case ["minimiser"]:
                 return r"x^\star"
-            case ["group", vector]:
+            case ["group", list(vector)]:
                 return f"[{self.vector(vector, time, index)}]"
-            case ["next", vector] if not time:
+            case ["next", list(vector)] if not time:
                 return self.vector(vector, NEXT) if len(vector) == 1 else f"({self.vector(vector, NEXT)})"
-            case ["map", name, vector]:
+            case ["map", str(name), list(vector)]:
                 return self._mapped(name, vector, time, index)
         raise Unsupported("a proof is not printed with this vector; check-certificate states its theorem")
 
@@ -211,38 +220,38 @@ class Notation:
 
     def summands(self, vector: Written, time: str = "", index: str = "j") -> list[str]:
         """The items of a vector, each with its coefficient."""
-        return [self.scaled(self.formulas.summands(c), self.item(item, time, index)) for c, item in vector]
+        return [self.scaled(self.formulas.summands(c), self.item(item, time, index)) for c, item in pairs_of(vector)]
 
     def vector(self, vector: Written, time: str = "", index: str = "j") -> str:
         return total(self.summands(vector, time, index))
 
     # --- terms -------------------------------------------------------------------------------------------------------
 
-    def term(self, term: Written, time: str = "") -> str:
+    def term(self, term: Item, time: str = "") -> str:
         match term:
-            case ["square", vector]:
+            case ["square", list(vector)]:
                 return norm(self.vector(vector, time))
-            case ["product", first, second]:
+            case ["product", list(first), list(second)]:
                 return product(self.vector(first), self.vector(second))
-            case ["value", point]:
+            case ["value", list(point)]:
                 return f"F({self.vector(point, time)})"
-            case ["constant", name]:
+            case ["constant", str(name)]:
                 return factor(name).latex()
-            case ["past", vector]:
+            case ["past", list(vector)]:
                 h = self.ago
                 weights = rf"{{\textstyle\sum_{{{h}=1}}^{{\tau}}}} \bigl(1 - \tfrac1{{2\tau}}\bigr)^{{{h}-1}}"
                 return f"{weights} {norm(f'({self.vector(vector)})^{{[{h}]}}')}"
-            case ["named", number]:
+            case ["named", int(number)]:
                 return f"{self.named}_{{{number + 1}}}{time}"
-            case ["function", number]:
+            case ["function", int(number)]:
                 return self.functions[number] + time
-            case ["next" | "first" as when, inner]:
+            case ["next" | "first" as when, list(inner)]:
                 return self.term(inner, NEXT if when == "next" else "^{0}")
         raise Unsupported("a proof is not printed with this term; check-certificate states its theorem")
 
     def terms(self, written: Written) -> Iterator[str]:
         """Those of a sum.  Neighbours with one term share it."""
-        for term, pairs in groupby(written, key=lambda pair: pair[1]):
+        for term, pairs in groupby(pairs_of(written), key=lambda pair: pair[1]):
             yield self.scaled([one for c, _ in pairs for one in self.formulas.summands(c)], self.term(term))
 
     def sum(self, written: Written) -> str:

@@ -9,8 +9,10 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
+from typing import Literal, cast
 
 from verify_rates.solvers._traced.latex import PER_WORKER
+from verify_rates.theory._lyapunov.lemmas.data import Line, Use, Written
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import Summand
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.moves import NAMES, Legend
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.notation import (
@@ -18,8 +20,8 @@ from verify_rates.theory._lyapunov.state_theorem.in_lemmas.notation import (
     NOISE,
     SAMPLE,
     Notation,
-    Written,
     norm,
+    pairs_of,
     product,
 )
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import TheoremOfLemmas
@@ -174,7 +176,7 @@ class _Proof:
 
     def _sample(self, name: str, argument: str) -> str:
         """A sample is introduced by its first call."""
-        word, _, probability = self.notation.call(name)
+        word, _, *details = self.notation.call(name)
         primes = self.notation.samples[name]
         joins, share = rf"\mathbf 1{primes}_i", rf"\varpi{primes}"
         text = rf"${self.notation.item(['drawn', name])} = ({joins} - {share}) \bigl({argument}\bigr)$"
@@ -183,7 +185,7 @@ class _Proof:
         sampled = "in a new sample, drawn independently of the past," if primes else "sampled"
         return (
             f"{text}, where ${joins}$ is $1$ if worker $i$ is {sampled} and else $0$, "
-            f"and ${share} = {self.latex(probability)}$ is its probability"
+            f"and ${share} = {self.latex(details[0])}$ is its probability"
         )
 
     def _draws(self) -> Iterator[str]:
@@ -203,7 +205,7 @@ class _Proof:
             name = ("mean", "deviation")[side]
             if side and (notation.kinds[place] not in PER_WORKER or self.theorem.said.problem["n"] == "1"):
                 continue
-            left, right = ([[c, [name, [["1", ["field", k]]]]] for c, k in own] for own in ([["1", place]], others))
+            left, right = ([[c, [name, [["1", ["field", k]]]]] for c, k in own] for own in ([("1", place)], others))
             yield f"${notation.vector(left)} = {notation.vector(right)}$"
 
     def _round(self) -> Iterator[Block]:
@@ -254,34 +256,36 @@ class _Proof:
 
     # --- the lemmas ---------------------------------------------------------------------------------------------------
 
-    def _weight(self, use: Written) -> str:
+    def _weight(self, use: Use) -> str:
         """That of one use of Young's inequality.  More than two summands have none."""
         _, fact, *arguments = use
         if fact == "young_product":
-            return self.latex(arguments[2])
+            return self.latex(cast(str, arguments[2]))
         if len(arguments) > 2:
             return ""
-        a, _, c = arguments[0]
+        a, _, c = cast("tuple[str, Written, str]", arguments[0])
         if a != "1":  # a summand with a coefficient comes only from an even split
             return "1"
         if re.fullmatch(r"[\d/]+", c):
             return self.latex(str(Fraction(c) - 1))
         return self.latex(c.removeprefix("1 + ") if c.startswith("1 + ") else f"{c} - 1")
 
-    def _name(self, move: str, uses: Written) -> str:
+    def _name(self, move: str, uses: Sequence[Use]) -> str:
         """A line that uses Young's inequality several times lists all its weights."""
         weights = list(dict.fromkeys(filter(None, map(self._weight, uses)))) if move == "Young" else []
         if weights in ([], ["1"]):
             return NAMES.get(move, move)
         return rf"Young, $\vartheta = {', '.join(weights)}$"
 
-    def _title(self, left: Written, lines: Written) -> str:
+    def _title(self, left: Written, lines: Sequence[Line]) -> str:
         if lines[0][0] == "lemmas":
-            weights = [(use[2] + 1, self.latex(use[0])) for use in lines[0][1]]
+            weights = [(cast(int, use[2]) + 1, self.latex(cast(str, use[0]))) for use in lines[0][1]]
             weighted = [f"Lemma {number}" + f" times ${weight}$" * (weight != "1") for number, weight in weights]
-            has_bounds = any(self.lemmas["lines"][number - 1][0][0][1][0] == "named" for number, _ in weights)
+            first_terms = (pairs_of(self.lemmas["lines"][number - 1][0])[0][1] for number, _ in weights)
+            has_bounds = any(term[0] == "named" for term in first_terms)
             of_bounds = " The lemma on the drift, $a \\le b$, enters as $0 \\le b - a$." * has_bounds
-            return f"The descent of ${self.notation.term(left[1][1])}$, from {' plus '.join(weighted)}.{of_bounds}"
+            _, function = pairs_of(left)[1]
+            return f"The descent of ${self.notation.term(function)}$, from {' plus '.join(weighted)}.{of_bounds}"
         match left[0][1]:
             case ["next", ["named", _] as term]:
                 return f"The recursion of ${self.notation.term(term)}$."
@@ -295,7 +299,7 @@ class _Proof:
                 return "The floor, as the conclusion will need it."
         return "The quantity of the theorem."
 
-    def _lemma(self, number: int, left: Written, lines: Written) -> Iterator[Block]:
+    def _lemma(self, number: int, left: Written, lines: Sequence[Line]) -> Iterator[Block]:
         notation = self.notation
         yield Heading(f"Lemma {number}.", self._title(left, lines))
         front = notation.sum(left)
@@ -310,13 +314,13 @@ class _Proof:
             reasons += [self._name(move, uses) + mark, *[""] * len(others)]
             front = ""
         yield Justified(rows, reasons)
-        needs = (use for move, uses, _ in lines if move == "step size" for use in uses)
-        if small := list(dict.fromkeys(rf"${self.latex(use[3])} \le {self.latex(use[4])}$" for use in needs)):
+        needs = (cast("Sequence[str]", use[3:5]) for move, uses, _ in lines if move == "step size" for use in uses)
+        if small := list(dict.fromkeys(rf"${self.latex(low)} \le {self.latex(high)}$" for low, high in needs)):
             yield Paragraph(f"Here the limit on $\\gamma$ gives {listed(small)}.")
 
     # --- how they give the theorem ------------------------------------------------------------------------------------
 
-    def _cited(self, part: str) -> str:
+    def _cited(self, part: Literal["descent", "second descent", "start", "measure", "floor"]) -> str:
         return listed([f"Lemma {number + 1}" for number in self.lemmas["sum"][part]])
 
     def _multiples(self, multiples: dict[str, str]) -> str:

@@ -10,16 +10,16 @@ import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._lyapunov.find_theorem.parameters import free_hypers
 from verify_rates.theory._lyapunov.find_theorem.sketch import Sketch
-from verify_rates.theory._lyapunov.lemmas.letters import COMPLEMENTS
+from verify_rates.theory._lyapunov.lemmas.data import Statement
 from verify_rates.theory._lyapunov.prove_theorem.statement import Parameter, Range, RateStatement, substituted, symbol
-from verify_rates.theory._lyapunov.state_theorem.accepted import WIDER, Data, Refused, names_in, stated, statement_of
+from verify_rates.theory._lyapunov.state_theorem.accepted import WIDER, Refused, names_in, stated, statement_of
 from verify_rates.theory._lyapunov.state_theorem.region import Region
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 
@@ -30,8 +30,8 @@ OF_COMPRESSORS = {"delta": Range.SHARE, "omega": Range.ODDS}
 class Subject(NamedTuple):
     """The fields for the search, those of them that differ from the certificate's, and the new letters."""
 
-    fields: Data
-    wider: Data
+    fields: Statement
+    wider: Mapping[str, object]
     freed: tuple[str, ...] = ()
 
 
@@ -49,14 +49,19 @@ def _without_roots(statement: RateStatement, region: Region) -> RateStatement:
     return replace(plain, factor=sp.S.One, start={}, floor={}, lag=0)
 
 
-def _numbers(certificate: Data, statement: RateStatement) -> dict[str, Sequence[Range]]:
+def _numbers(certificate: Statement, statement: RateStatement) -> dict[str, Sequence[Range]]:
     """Those that have stayed, with the ranges that are tried."""
     sketch = Sketch(statement.question, statement.take, statement.parameters, statement.values)
     numbers: dict[str, Sequence[Range]] = dict.fromkeys(free_hypers(sketch), (Range.SHARE, Range.COMPLEMENT))
     words = {call[0] for step in certificate["steps"] for call in step["calls"]}
     for name, kind in OF_COMPRESSORS.items():
         formula = certificate["problem"].get(name)
-        if formula and not names_in(formula) and "compress" in words and name not in statement.question.hyper._fields:
+        if (
+            formula
+            and not names_in(cast(str, formula))
+            and "compress" in words
+            and name not in statement.question.hyper._fields
+        ):
             numbers[name] = (kind,)
     return numbers
 
@@ -68,7 +73,7 @@ def _choices(numbers: Mapping[str, Sequence[Range]]) -> Iterator[tuple[Parameter
                 yield tuple(map(Parameter, names, kinds))
 
 
-def complements_of(certificate: Data) -> list[str]:
+def complements_of(certificate: Statement) -> list[str]:
     """The parameters of which the theorem has 1 - p in its limits or in its pace."""
     formulas = str(
         [certificate["parameters"][-1], certificate["bound"]["factor"], certificate["bound"]["start"].get("D")]
@@ -82,7 +87,8 @@ def subjects(theorem: Wording) -> Iterator[Subject]:
     assert certificate is not None
     region = Region(theorem.said)
     statement = _without_roots(statement_of(certificate, theorem.question.method, theorem.question.measure), region)
-    complements = complements_of(certificate)
+    fields = cast(Statement, certificate)
+    complements = complements_of(fields)
 
     def subject(freed: Sequence[Parameter]) -> Subject:
         values = {**statement.values, **{one.name: one.symbol for one in freed}}
@@ -91,9 +97,10 @@ def subjects(theorem: Wording) -> Iterator[Subject]:
             raise Unsupported("other rounds")
         wider = {name: own[name] for name in WIDER if name in own and own[name] != certificate[name]}
         more = [one.name for one in freed if one.range is Range.COMPLEMENT]
-        return Subject(certificate | wider | {COMPLEMENTS: complements + more}, wider, tuple(one.name for one in freed))
+        widened = cast(Statement, certificate | wider | {"complements": complements + more})
+        return Subject(widened, wider, tuple(one.name for one in freed))
 
-    for freed in itertools.islice(_choices(_numbers(certificate, statement)), MOST_STATEMENTS):
+    for freed in itertools.islice(_choices(_numbers(fields, statement)), MOST_STATEMENTS):
         with suppress(Unsupported, UsageError, Refused, KeyError):  # the step may not take a letter there
             yield subject(freed)
-    yield subject(()) if region.roots else Subject(certificate | {COMPLEMENTS: complements}, {})
+    yield subject(()) if region.roots else Subject({**fields, "complements": complements}, {})

@@ -9,16 +9,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
+from typing import cast
 
 from verify_rates.errors import Unsupported
+from verify_rates.theory._lyapunov.lemmas.data import Claimed, Lemmas, Statement
 from verify_rates.theory._lyapunov.lemmas.draft import Draft, drafts
-from verify_rates.theory._lyapunov.lemmas.letters import COMPLEMENTS, letters_of
+from verify_rates.theory._lyapunov.lemmas.letters import letters_of
 from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas
 from verify_rates.theory._lyapunov.lemmas.writing import bound_of, written
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._lyapunov.state_theorem.accepted import (
     LEMMAS,
-    Data,
     Refused,
     checked_lemmas,
     raising_lines,
@@ -43,7 +44,7 @@ def _root(power: int, limit: Monomial) -> Monomial:
     return Monomial((limit ** Fraction(1, power)).powers, Fraction(1, divisor))
 
 
-def _bound(problem: Mapping[str, object], take: str, lemmas: Data) -> LetterBound:
+def _bound(problem: Mapping[str, object], take: str, lemmas: Claimed) -> LetterBound:
     """The limits and the bound that the lemmas state."""
     read = Formulas(problem).monomials
     names = {"D": "F0" if problem["functions"] == "smooth" else "D"}
@@ -62,7 +63,7 @@ def _bound(problem: Mapping[str, object], take: str, lemmas: Data) -> LetterBoun
     return LetterBound(limits, progress, int(take != "last"), terms(bound["start"]), terms(bound["floor"]))
 
 
-def _orders(first: Wording, fields: Data) -> Orders:
+def _orders(first: Wording, fields: Statement) -> Orders:
     """The letters for which the first theorem has numbers count as constants."""
     formulas = Formulas(fields["problem"])
     known = {"H", *first.parameters, *(parameter.name for parameter in first.said.parameters)}
@@ -86,14 +87,14 @@ def _fields(theorem: Wording) -> list[str]:
 class TheoremOfLemmas(Wording):
     """Its certificate has both theorems.  ``subject`` has the fields that state its own method."""
 
-    subject: Data = field(default_factory=dict, repr=False)
+    subject: Statement = field(default_factory=lambda: cast(Statement, {}), repr=False)
     first: Wording | None = field(default=None, repr=False)
 
     @property
-    def lemmas(self) -> Data:
+    def lemmas(self) -> Lemmas:
         """The field that the checker has accepted."""
         assert self.certificate is not None
-        return dict(self.certificate[LEMMAS])
+        return cast(Lemmas, dict(self.certificate[LEMMAS]))
 
     def raising_lines(self) -> set[tuple[int, int]]:
         """Those that raise a coefficient beside their move, by lemma and line from 1."""
@@ -109,7 +110,7 @@ class TheoremOfLemmas(Wording):
         """Where it is worse than the first theorem."""
         assert self.first is not None
         assert self.certificate is not None
-        fields = self.subject | {COMPLEMENTS: complements_of(self.certificate)}
+        fields: Statement = {**self.subject, "complements": complements_of(cast(Statement, self.certificate))}
         return _orders(self.first, fields).shortfall(self.bound)
 
     @property
@@ -124,12 +125,12 @@ class TheoremOfLemmas(Wording):
         return _fields(self)
 
 
-def theorem_of_lemmas(first: Wording, lemmas: Data) -> TheoremOfLemmas:
+def theorem_of_lemmas(first: Wording, lemmas: Mapping[str, object]) -> TheoremOfLemmas:
     """Refused unless the checker accepts these lemmas, for the method of the first theorem."""
     certificate = {**(first.certificate or {}), LEMMAS: lemmas}
     certificate["sha256"] = seal(certificate)
     said, question, subject = checked_lemmas(certificate, first.question.method, first.question.measure)
-    return TheoremOfLemmas(said, question, certificate, subject, first)
+    return TheoremOfLemmas(said, question, certificate, cast(Statement, subject), first)
 
 
 def _ranked(first: Wording, subject: Subject) -> list[Draft]:
