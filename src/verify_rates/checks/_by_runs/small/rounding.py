@@ -76,7 +76,7 @@ class Watched(SideBySide):
         if not self.exact:  # a step uses it
             return number
         place, self._place = self._place, self._place + 1
-        largest = self._largest_at[place] = np.fmax(self._largest_at.get(place, 0.0), abs(number))
+        largest = self._largest_at[place] = np.fmax(self._largest_at.get(place, 0.0), np.abs(number))
         if self._errors is None or self._errors[0] != place:
             return number
         _, share, off = self._errors
