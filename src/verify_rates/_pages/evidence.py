@@ -45,7 +45,7 @@ def assumptions(setting: Setting) -> str:
         "with any positive weights, in the objective and in every mean" if setting.weights else "",
         _COMPRESSORS.get(setting.compressor, ""),
         "all workers' functions have a common minimiser" if setting.shared_minimiser else "",
-        "gradient noise of variance at most σ² per worker, independent between workers"
+        "gradient noise of variance at most σ² per worker, independent between workers given the past"
         if setting.noise
         else "exact gradients",
     ]
