@@ -15,6 +15,7 @@ import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison, long_text
 from verify_rates._compare.answer.races import Split
 from verify_rates._compare.answer.result import Basis, Pending, Point, Statement, Study, Tuning
+from verify_rates._plots.compare_bars import _filled
 from verify_rates._support.screen import LINES
 from verify_rates.cli import main
 from verify_rates.problems._tasks import default_tasks
@@ -93,6 +94,35 @@ def test_a_first_place_as_plain_sgd_is_named():
     local.points[:] = [replace(point, unpaid="the best H is 1, which is plain SGD") for point in local.points]
     assert "has made plain SGD: B in 1 case." in said(comparison(study("A", [10, 10, 10]), local))
     assert "plain SGD" not in said(comparison(study("A", [1, 10, 10]), local))
+
+
+def test_the_gain_of_the_batch_names_a_method_that_was_compared():
+    plain = study("B", [10])
+    plain.points[:] = [replace(point, at_given_batch=50) for point in plain.points]
+    assert "Tuning its batch has made B up to 5.0 times faster." in said(comparison(study("A", [10]), plain))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("workers", "is_idle"), [(6, True), (2, False)])
+def test_a_method_that_never_compresses_is_named(workers, is_idle):
+    result = vr.compare(["ef_sgd"], problem=f"quadratic(d=8, n={workers})", latency="1ms", seeds=3, worst_case=False)
+    assert ("delta" not in result.studies[0].tuning.settings) == is_idle
+    assert ("EF-SGD runs without compression" in said(result)) == is_idle
+    assert ("EF-SGD runs without compression here." in result.plot().get_supxlabel()) == is_idle
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("predicted", "has_arrow"), [(12, False), (40, True)])
+def test_the_bars_explain_the_marks_that_they_have(predicted, has_arrow):
+    far = study("B", [10])
+    far.points[:] = [replace(point, predicted=predicted) for point in far.points]
+    figure = comparison(study("A", [10]), far).plot()
+    assert ("An arrow marks a prediction" in figure.get_supxlabel()) == has_arrow
+    assert "tuned runs" not in [key.get_text() for key in figure.legends[0].get_texts()]
+
+
+def test_a_caption_keeps_a_number_with_its_unit():
+    assert _filled("6 workers, 10 ms a batch", 14) == "6 workers,\n10 ms a batch"
 
 
 def test_the_table_marks_the_first_place():

@@ -129,6 +129,7 @@ def test_kept_runs_belong_to_one_trace():
     """Both have the same mean."""
     traces = [periodic(high, low, "6s", latency="150ms") for high, low in (("5Mbit/s",) * 2, ("9Mbit/s", "1Mbit/s"))]
     calm, rough = (vr.compare("deco_sgd", trace=trace, **SMALL).studies[0] for trace in traces)
+    assert not any("without compression" in remark for remark in calm.remarks)
     assert calm.traces[0].error != rough.traces[0].error
 
 

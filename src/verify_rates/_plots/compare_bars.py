@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -16,7 +17,7 @@ from matplotlib.patches import Patch
 from verify_rates._compare.answer.headline import Finish
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Point
-from verify_rates._compare.words import short, value_in_words
+from verify_rates._compare.words import UNCOMPRESSED, short, value_in_words
 from verify_rates._plots import figures as house
 from verify_rates._plots.canvas import new_figure
 from verify_rates._plots.compare_seconds import (
@@ -32,6 +33,7 @@ BAR_HEIGHT, LINE_HEIGHT, ROW_MARGIN, MARGIN = 0.2, 0.16, 0.42, 0.35  # inches
 NUMBERS = 0.11  # the room for the numbers left of the bars, as a share of a row
 FARTHEST = 1.5  # multiple of the longest bar; a prediction beyond it is drawn as an arrow
 LABEL_LETTERS = 30
+NO_BREAK = "\N{NO-BREAK SPACE}"
 FIRST, UNDECIDED, OTHER = house.ORANGE, "#f7c4a8", "#c8c8c8"
 FIRST_IN_TEXT = "#c24e08"
 MEANINGS = {FIRST: "fastest, or tied for first", UNDECIDED: "first place undecided"}
@@ -64,13 +66,22 @@ def bars_figure(races: Sequence[Race], network: str, width: float) -> Figure:
 def _on_the_panels(races: Sequence[Race]) -> Iterator[str]:
     if len(races) * len(races[0].cases) > 1:
         yield "Each panel has its own scale."
+    cases = [points for race in races for points in race.cases]
+    is_beyond = any(point.predicted > _right_end(points) for points in cases for point in points)
+    if is_beyond and races[0].studies[0].is_measured:
+        yield "An arrow marks a prediction beyond the panel."
+    for studies in zip(*(race.studies for race in races), strict=True):
+        if all(UNCOMPRESSED in " ".join(study.remarks) for study in studies):
+            yield f"{studies[0].title} runs {UNCOMPRESSED} here."
     missing = dict.fromkeys(study.title for race in races for study in race.studies if study.why_no_prediction)
     if missing and not races[0].studies[0].is_measured:
         yield f"With no prediction: {', '.join(missing)}."
 
 
 def _filled(text: str, letters: float) -> str:
-    return no_formula(textwrap.fill(text, round(letters)))
+    """A number stays on the line of its unit."""
+    joined = re.sub(r"(?<=\d) (?=m?s\b|[kMGT]?B\b|%)", NO_BREAK, text)
+    return no_formula(textwrap.fill(joined, round(letters)).replace(NO_BREAK, " "))
 
 
 def _lines(text: str) -> int:
@@ -96,11 +107,15 @@ def _network_in_words(network: Mapping[str, float]) -> str:
     return ", ".join(f"{name} " * (name != "bandwidth") + value_in_words(name, network[name]) for name in names)
 
 
-def _panel(axes: Axes, points: Sequence[Point], is_measured: bool, room: float) -> None:
+def _right_end(points: Sequence[Point]) -> float:
     longest = max((point.tuned for point in points if math.isfinite(point.tuned)), default=1.0)
     ends = [point.tuned_high for point in points if math.isfinite(point.tuned) and math.isfinite(point.tuned_high)]
     ticks = [min(point.predicted, FARTHEST * longest) for point in points if not math.isnan(point.predicted)]
-    right = max([longest, *ends, *ticks])
+    return max([longest, *ends, *ticks])
+
+
+def _panel(axes: Axes, points: Sequence[Point], is_measured: bool, room: float) -> None:
+    right = _right_end(points)
     for place, (point, colour) in enumerate(zip(points, _colours(points), strict=True)):
         font = {"weight": "bold", "color": FIRST_IN_TEXT} if colour == FIRST else {}
         axes.text(-0.1 * room * right, place, _seconds(point.tuned), font, ha="right", va="center_baseline", size=8.5)
@@ -132,8 +147,8 @@ def _keys(races: Sequence[Race]) -> list[Artist]:
     every = [point for points in cases for point in points]
     colours = {colour for points in cases for colour in _colours(points)}
     is_measured = races[0].studies[0].is_measured
-    keys: list[Artist] = [Patch(color=OTHER, label="tuned runs" if is_measured else "predicted time")]
-    keys += [Patch(color=colour, label=meaning) for colour, meaning in MEANINGS.items() if colour in colours]
+    meanings = {OTHER: "tuned runs" if is_measured else "predicted time", **MEANINGS}
+    keys: list[Artist] = [Patch(color=colour, label=words) for colour, words in meanings.items() if colour in colours]
     if any(point.tuned_low < point.tuned_high for point in every):
         keys.append(Line2D([], [], color=house.BLACK, lw=0.7, label="95 % interval"))
     if is_measured and not all(math.isnan(point.predicted) for point in every):

@@ -43,12 +43,12 @@ def headline(races: Sequence[Race]) -> list[str]:
     if not any(map(fastest, cases)):
         return ["No run reaches the target." if is_measured else "No method has a predicted time to the target."]
     if len(titles) == 1:
-        return [_alone(titles[0], [point.tuned for (point,) in cases], is_measured), *_on_the_batch(cases)]
+        return [_alone(titles[0], [point.tuned for (point,) in cases], is_measured), *_on_the_batch(titles, cases)]
     answer, *others = _finishes(titles, cases, is_measured)
     causes = []
     if is_measured:
         others += _without_gain(races, titles)
-        causes = [*_on_the_split(races, titles), *_on_the_batch(cases)]
+        causes = [*_on_the_split(races, titles), *_on_the_batch(titles, cases)]
     elif any(study.why_no_prediction for race in races for study in race.studies):
         answer = f"{answer.removesuffix('.')}, among the methods with a prediction."
     return [" ".join(sentences) for sentences in ([answer], others, causes) if sentences]
@@ -164,9 +164,13 @@ def _without_gain(races: Sequence[Race], titles: Sequence[str]) -> Iterator[str]
         yield f"{in_a_row(idle)} {'is' if len(idle) == 1 else 'are'} never clearly faster than {titles[0]}."
 
 
-def _on_the_batch(cases: Sequence[Sequence[Point]]) -> Iterator[str]:
-    """What plain SGD gains on its runs at the given batch."""
-    gains = [point.at_given_batch / point.tuned for points in cases for point in points]
-    most = max(filter(math.isfinite, gains), default=1.0)
+def _on_the_batch(titles: Sequence[str], cases: Sequence[Sequence[Point]]) -> Iterator[str]:
+    """What plain SGD gains on its runs at the given batch.  It may take part under another name."""
+    gains = [
+        (point.at_given_batch / point.tuned, title)
+        for points in cases
+        for title, point in zip(titles, points, strict=True)
+    ]
+    most, title = max(((gain, title) for gain, title in gains if math.isfinite(gain)), default=(1.0, ""))
     if most > TIE:
-        yield f"Tuning its batch has made SGD up to {factor(most)} times faster."
+        yield f"Tuning its batch has made {title} up to {factor(most)} times faster."

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Iterator
 from verify_rates._compare.question.settings import SHARE, Choice
 from verify_rates._compare.runs.subject import Subject
 from verify_rates._compare.runs.tuning import Ending, Tuned
-from verify_rates._compare.words import percent, short
+from verify_rates._compare.words import UNCOMPRESSED, percent, short
 from verify_rates.solvers.topologies import get_topology
 
 BRIEF = 4  # times the steps that a gradient is under way
@@ -56,7 +56,14 @@ def _on_messages(subject: Subject) -> Iterator[str]:
         yield f"The compressor of {name} is timed on pieces of {d} entries, so it saves the same share as in the runs"
     if not (messages and messages.is_sparse):
         return
-    meant = subject.plan.links[0].delta if messages.is_tuned else messages.meant
+    link = subject.plan.links[0]
+    is_left_to_tuning = messages.is_tuned and link.delta is None and subject.entry.control is None
+    if is_left_to_tuning and min(subject.lattice(link).values[SHARE]) == 1:
+        yield (
+            f"Warning: {name} runs {UNCOMPRESSED}, since no sparse message clearly saves time with "
+            f"{subject.task.problem.n} workers in dimension {d}"
+        )
+    meant = link.delta if messages.is_tuned else messages.meant
     used = subject.mildest[SHARE]
     if meant and not 1 / SAME_SHARE < used / meant < SAME_SHARE:
         advice = "" if subject.task.is_training else "; take a wider one, such as 'language'"
