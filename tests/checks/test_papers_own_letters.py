@@ -246,6 +246,23 @@ def test_a_sample_of_all_workers_has_the_worst_case_of_no_sample():
 
 
 @pytest.mark.exhaustive
+def test_a_review_says_that_the_compressor_is_random():
+    claim = vr.Claim(
+        "theirs.3",
+        "The floor falls with the square of the number of workers.",
+        method="cgd",
+        measure="distance",
+        bound="(1 - gamma*mu)**N * R2 + 2*gamma*omega*zeta2_star/(mu*n**2)",
+        when=("gamma <= 1/(L*(1 + 2*omega/n))", "mu > 0"),
+        setting=vr.Setting(per_worker=True, compressor="unbiased"),
+        source="their paper, Theorem 3",
+    )
+    review = vr.check([claim]).details()
+    assert "it bounds the expected squared distance after the last step" in review
+    assert "and 0 otherwise (drawn anew for each message)" in review
+
+
+@pytest.mark.exhaustive
 def test_a_bound_that_needs_equal_workers_is_answered_in_three_parts(tmp_path):
     report = vr.check([theorem(setting=NOISY)])
     (result,) = report

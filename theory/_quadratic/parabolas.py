@@ -165,7 +165,7 @@ class Parabolas:
         if self.one_sided:
             message += " for v < 0 and v otherwise"
         if self.sent < 1:
-            message += f" with probability {rounded(self.sent, 6)} and 0 otherwise"
+            message += f" with probability {rounded(self.sent, 6)} and 0 otherwise (drawn anew for each message)"
         return message + (f" plus {self.bias:.6g}" if self.bias else "")
 
     def within(self, reach: float) -> Parabolas:

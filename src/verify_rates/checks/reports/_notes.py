@@ -140,7 +140,8 @@ def _as_read(claim: Claim) -> Iterator[str]:
         return
     own = own_letters(claim)
     bound, lets, when = (claim.bound, claim.lets, claim.when) if own is None else own.typed
-    left = TAKEN[claim.take].format(f"expected {measure}" if claim.setting.noise else measure)
+    may_be_random = claim.setting.noise or claim.setting.compressor
+    left = TAKEN[claim.take].format(f"expected {measure}" if may_be_random else measure)
     conditions = f", if {listed(list(when))}" if when else ""
     definitions = [f"{name} = {text}" for name, text in lets.items() if name != text]
     where = f", where {listed(definitions)}" if definitions else ""
