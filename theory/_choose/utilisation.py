@@ -301,11 +301,13 @@ def _links_in_words(network: Network, places: Sequence[str]) -> str:
 
 
 def _how_averaged(network: Network) -> str:
+    """A table of links could suggest that a worker sends on all of its links at once."""
+    in_turn = ", and a worker sends on one link at a time" * isinstance(network.bandwidth, np.ndarray | list | tuple)
     if network.collective == TWICE_ROUNDED:
-        return "Updates go directly between all pairs."
+        return f"Updates go directly between all pairs{in_turn}."
     way = "go round a ring" if network.collective == RING else f"use the collective {network.collective}"
     rounded = " and ".join(f"{one.bits}-bit" for one in ROUNDED if (one.bits or 0) < network.bits)
-    exception = f", but {rounded} ones go directly between all pairs" if rounded else ""
+    exception = f", but {rounded} ones go directly between all pairs{in_turn}" if rounded else ""
     return f"Updates {way}{exception}."
 
 
