@@ -14,7 +14,7 @@ from verify_rates.cli import main
 from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas
 from verify_rates.theory._lyapunov.readable.weights import NamedWeights
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
-from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import Formulas
+from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import Formulas, without_cancelling
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.orders import Orders
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.page import page_of_lemmas
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import by_lemmas
@@ -108,6 +108,21 @@ def test_the_theorem_alone_is_that_of_the_search():
 )
 def test_a_formula_is_printed_as_it_stands(formula, latex):
     assert FORMULAS.latex(formula) == latex
+
+
+@pytest.mark.parametrize(
+    ("formula", "printed"),
+    [
+        ("-2*gamma + gamma*(1 - beta)", "-gamma - gamma*beta"),
+        ("3*(1 - beta) - 5", "-2 - 3*beta"),
+        ("1 - (1 - s)", "s"),
+        ("1 + (1 - s)", "1 + (1 - s)"),
+        ("gamma - (1 - s)", "gamma - (1 - s)"),
+        ("1 - 2*(1 - s)", "1 - 2*(1 - s)"),
+    ],
+)
+def test_the_coefficient_of_a_vector_has_no_part_that_cancels(formula, printed):
+    assert without_cancelling(FORMULAS.summands(formula)) == FORMULAS.summands(printed)
 
 
 def test_orders_are_compared_under_the_limits():

@@ -267,7 +267,9 @@ def test_a_field_that_should_start_at_the_model_is_named():
 
 
 def test_a_cold_start_is_blamed_and_not_the_method():
-    assert "v follows each worker's own gradient" in vr.rate("ef21", {"gamma": 0.1}, delta=0.5, **NONCONVEX).why
+    why = vr.rate("ef21", {"gamma": 0.1}, delta=0.5, **NONCONVEX).why
+    assert "v follows each worker's own gradient" in why
+    assert why.index("Give a number for zeta2_sup") < why.index("Or fill v in a first step")
 
 
 def test_the_class_of_lojasiewicz_points_to_pl():

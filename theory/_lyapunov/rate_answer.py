@@ -131,8 +131,8 @@ def advice(bounds: Bounds) -> str:
         fields = " and ".join(dict.fromkeys(bounds.round.names[k] for k in bounds.round.offsets))
         return (
             f"At the fixed point, {fields} follows each worker's own gradient, but it starts at 0, so the bound "
-            "depends on how the workers differ. Fill it in a first step ('if t == 0'), or bound that. "
-            f"{Hint.BOUND_EVERYWHERE}"
+            f"depends on how the workers differ. {Hint.BOUND_EVERYWHERE} "
+            f"Or fill {fields} in a first step ('if t == 0'); such a method gets no proof in lemmas."
         )
     if bounds.round.workers_differ_freely and setting.G2 is None:
         hint = Hint.BOUND_AT_MINIMISER if setting.minimiser else Hint.BOUND_EVERYWHERE

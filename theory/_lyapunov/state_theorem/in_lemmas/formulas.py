@@ -1,6 +1,7 @@
-"""The formulas of lemmas as monomials, and in LaTeX.  Nothing is multiplied out, so the page shows what was checked.
+"""The formulas of lemmas as monomials, and in LaTeX.  The page shows what was checked.
 
-A bracket such as (1 - delta) is a factor of a monomial.  The share of a sample of m workers is written as m/n.
+A bracket such as (1 - delta) is a factor of a monomial, and is multiplied out only where a part of it cancels.
+The share of a sample of m workers is written as m/n.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import math
 import re
 from collections.abc import Mapping
 from fractions import Fraction
+from itertools import permutations
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
@@ -33,6 +35,20 @@ class Summand(NamedTuple):
         front = self.monomial.latex().replace(r"\frac", r"\tfrac")
         front = {"1": "", "-1": "-"}.get(front, front) if self.brackets else front
         return front + "".join(rf"\bigl({text}\bigr)" for text in self.brackets)
+
+
+def without_cancelling(summands: list[Summand]) -> list[Summand]:
+    """``2 t - t (1 - u)`` becomes ``t + t u``.  Any sum of another form stays as it is."""
+    if len(summands) != 2 or any(one.brackets for one in summands):
+        return summands
+    for plain, other in permutations(one.monomial for one in summands):
+        ratio = other / plain
+        match list(ratio.powers.items()):
+            case [(name, 1)] if -1 <= ratio.size < 0 and re.fullmatch(r"1 - \w+", name):
+                rest = plain * Monomial(size=1 + ratio.size)
+                product = plain * Monomial({name.removeprefix("1 - "): 1}, -ratio.size)
+                return [Summand(term) for term in (rest, product) if term.size]
+    return summands
 
 
 class Formulas:

@@ -11,7 +11,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers._traced.latex import PER_WORKER, _of_worker, field_symbol, parameter_symbol
 from verify_rates.theory._lyapunov.lemmas.data import Call, Constants, Item, Written
 from verify_rates.theory._lyapunov.lemmas.round import AVERAGE, DELAYED, IN_FLIGHT, PARTIAL_SUM, model_of
-from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import MINUS, Formulas, Summand
+from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import MINUS, Formulas, Summand, without_cancelling
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import TheoremOfLemmas
 from verify_rates.theory._lyapunov.state_theorem.monomials import factor
 from verify_rates.theory._typeset.sums import NORM, times, total
@@ -220,7 +220,10 @@ class Notation:
 
     def summands(self, vector: Written, time: str = "", index: str = "j") -> list[str]:
         """The items of a vector, each with its coefficient."""
-        return [self.scaled(self.formulas.summands(c), self.item(item, time, index)) for c, item in pairs_of(vector)]
+        return [
+            self.scaled(without_cancelling(self.formulas.summands(c)), self.item(item, time, index))
+            for c, item in pairs_of(vector)
+        ]
 
     def vector(self, vector: Written, time: str = "", index: str = "j") -> str:
         return total(self.summands(vector, time, index))
