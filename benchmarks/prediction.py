@@ -38,19 +38,22 @@ Each method is tuned on each task for six networks, from 1 ms to 1 s at 10 Gbit/
 A case is one distinct run. If it is the best on several networks, it counts where it is predicted worst.
 The prediction and the runs each choose their own step size, batch, H, tau and delta.
 The ratio is predicted over tuned time.
-Tuning starts at the model's choice; the model also rules out choices far behind a confirmed one.
+Tuning starts at the model's choice.
+If runs confirm that prediction, tuning skips the choices that the model predicts to be much slower.
 Both use the same modelled time for a step, so this tests the number of steps.
 Where only one side arrives, the case counts as a miss. {left_out}
 
 {table}
 
-The warning comes from runs: one at the model's choice differs by more than 1.5 times, or tuned runs are twice as fast.
-So it catches nearly every miss by its design, and it also marks some close predictions.
+A case has a warning (`prediction_failed` in the data) if a run at the model's choice differs from the prediction
+by more than 1.5 times, or if tuned runs are twice as fast.
+So the warning catches nearly every miss by its design, and it also marks some close predictions.
 """
 OF_ALIKE = """
 Those workers hold samples that are sorted by label. In the next table the samples are shuffled, so the workers are
 alike and local steps pay. The methods are {methods}.
 The row with `digits` is the task `{demo}`, on which the model's term for the bias of local steps was developed.
+That row and the first three methods are not held out.
 
 {table}
 """
