@@ -11,11 +11,12 @@ import pytest
 import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
 from verify_rates._pages.experiment.bounds import label_of, on_hard_functions, papers_claim, study_of
-from verify_rates._pages.experiment.calls import at_given_batch
+from verify_rates._pages.experiment.calls import at_given_batch, calls_of
 from verify_rates._pages.experiment.figure import figure_of
 from verify_rates._pages.experiment.gains import Raced, value_shown
 from verify_rates._pages.experiment.opening import in_order, is_on_language
 from verify_rates._pages.experiment.stored import Stored
+from verify_rates.problems._data.text import MANUAL
 from verify_rates.theory.claims import ORIGINS, OWN, claims, collect
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
@@ -70,6 +71,14 @@ def test_a_sparse_method_cannot_do_without_the_wide_model():
     narrow = tuple(race for race in experiment.races if not is_on_language(race))
     with pytest.raises(vr.UsageError, match="keeps the largest entries"):
         in_order(replace(experiment, races=narrow))
+
+
+@pytest.mark.parametrize("slug", [slug for slug, one in EXPERIMENTS.items() if any(map(is_on_language, one.races))])
+def test_the_stored_runs_of_the_language_model_have_read_the_frozen_text(slug):
+    stored = Stored(slug)
+    for call in calls_of(EXPERIMENTS[slug]).values():
+        if call["problem"].startswith("language"):
+            assert all(MANUAL in " ".join(study.task) for study in stored.comparison(call).studies)
 
 
 def test_the_overview_leaves_out_no_race():

@@ -92,7 +92,7 @@ EXPERIMENT = Experiment(
     races=(
         Race(
             "the small language model",
-            {"problem": "language(batch=16)", "workers": 8, "loss": 2.13, "latency": "0ms", "bandwidth": "100Gbit/s"},
+            {"problem": "language(batch=16)", "workers": 8, "loss": 2.19, "latency": "0ms", "bandwidth": "100Gbit/s"},
             _FAILURES,
             method=Contender("Decoupled DiLoCo", "decoupled_diloco(H=24, parts=24, tau=2, p={up})"),
             baseline=Contender("Data-parallel Adam", "adam(theta=0.95)", _IN_LOCKSTEP),

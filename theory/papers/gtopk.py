@@ -71,7 +71,7 @@ EXPERIMENT = Experiment(
             baseline=_WIDE_TOP_K,
             switched_off=_WIDE_TOP_K,
             others=(Contender("Dense SGD", "gd", {"collective": "ring"}),),
-            why_one_batch="With 32 workers, runs with larger batches would take too long.",
+            batches=(1, 4),
         ),
     ),
     setting="The link and the numbers of workers are the paper's. Each method pays for every transfer of its own "
@@ -82,7 +82,8 @@ EXPERIMENT = Experiment(
     hindsight="We chose a share of 5 % after gTop-k had lost with 32 workers and a single entry, and had then won "
     "with 8 workers and 5 % in a trial that did not time the tree. With 32 workers, its error then stayed at 1.4 % "
     "of its start, while both rivals reached 1 %. So we relaxed the target to 5 % for all, and added the wider "
-    "language model. Its target lies a little above the loss of dense SGD after 256 steps.",
+    "language model. Its target lies a little above the loss of dense SGD after 256 steps. At the paper's share, "
+    "a step changes only 5 of its weights, and one untuned trial was far from the target after 4,096 steps.",
     finding="On the language model and the paper's link, gTop-k beats dense SGD, and it is not clearly behind top-k. "
     "On faster links it is behind. On the regression, a step of gTop-k is cheaper than one of top-k from eight "
     "workers on, as the paper's costs say, but it needs too many more steps to finish sooner. With 32 workers it needs "

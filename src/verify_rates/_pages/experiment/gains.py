@@ -15,7 +15,6 @@ from verify_rates._compare.words import value_in_words
 from verify_rates._pages.experiment.calls import LINK, at_best_batch, at_given_batch, method_at
 from verify_rates._pages.experiment.stored import Stored
 from verify_rates.errors import UsageError
-from verify_rates.problems._data.text import INSTALLED
 from verify_rates.theory._experiment import Asked, Contender, Race, Value, Varied
 
 LEAST_DIGITS, MOST_DIGITS = 2, 8  # of a gain
@@ -94,12 +93,6 @@ class Raced:
     def times(self, contender: Contender) -> list[Time]:
         """At the given batch, for each value of the condition."""
         return [self._at_given_batch(contender, value) for value in self.race.varied.values]
-
-    @property
-    def has_former_text(self) -> bool:
-        """Whether its stored runs are older than the default text of the language model."""
-        times = (time for contender in self.race.contenders for time in self.times(contender))
-        return any(INSTALLED in sentence for time in times for sentence in time.study.task)
 
     @property
     def batches(self) -> list[int]:

@@ -66,7 +66,7 @@ def _rows(slug: str, module: ModuleType, folder: str) -> Iterator[list[str]]:
 def _measured(raced: Raced) -> list[str]:
     race = raced.race
     cells = [
-        f"on {race.task}{' with its former text' if raced.has_former_text else ''}, when {condition(race)}",
+        f"on {race.task}, when {condition(race)}",
         seconds_shown(raced.given_batch.own),
         race.baseline.title,
         str(raced.given_batch),

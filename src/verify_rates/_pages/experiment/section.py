@@ -25,10 +25,6 @@ COLUMNS = (
     "The seconds have their 95 % interval in brackets. The prediction comes from a quadratic model of the problem. "
     "B is the number of batches in a gradient, and δ the share of the entries in a message."
 )
-FORMER_TEXT = (
-    "**The runs on the language model read its former text,** the language reference of Python 3.11.7. "
-    "The calls below now read our manual, and so give other times."
-)
 NO_HINDSIGHT = "No setting was changed after a look at these results."
 
 
@@ -48,7 +44,6 @@ def section(slug: str, experiment: Experiment) -> str:
         f"**The paper's claim, in our words.** {prose(experiment.headline)} This needs {prose(experiment.needs)}.",
         *map(_answers, races),
         GAIN,
-        FORMER_TEXT if any(raced.has_former_text for raced in races) else "",
         prose(experiment.finding),
         f"![{slug}: seconds to the target as the condition varies]({figure_name(slug)})",
         about_the_bounds(experiment, stored),
