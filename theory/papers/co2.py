@@ -80,11 +80,12 @@ EXPERIMENT = Experiment(
     hindsight="The regression takes one sample a batch. With eight, SlowMo had finished in 16 rounds, and CO2 was up "
     "to four times slower. A trial with one sample had then shown a gain.",
     finding="At the given batch the effect appears: CO2 keeps its time while the link gets a hundred times slower, and "
-    "the synchronous methods fall far behind. Most of this comes from the local steps, and a larger batch lets the "
-    "synchronous methods almost catch up. "
+    "the synchronous methods fall far behind. Most of this comes from the local steps. With a larger batch, Adam "
+    "ties with CO2, and SGD almost catches up. "
     "The overlap itself can at most halve the time of a round, while the late averages "
     "cost further steps. It pays on the regression where an average takes about one round, and only breaks even on "
-    "the language model. On much faster or slower links, SlowMo is at least as fast.",
+    "the language model. On much faster or slower links, SlowMo is at least as fast, and on the language model "
+    "about twice as fast.",
     our_bound=Contender("CO2 without clipping", UNCLIPPED, _BOUNDED),
     papers_bound=Contender("CO2 without clipping", UNCLIPPED, {**_BOUNDED, "claim": "co2.1"}),
 )

@@ -112,10 +112,10 @@ EXPERIMENT = Experiment(
     "latency, by about the paper's factor. But their intervals overlap, and it ties with the best static choice in "
     "hindsight. That choice simply sends less, which costs this task few steps. The controller needs no such "
     "search, though its step size was tuned on the trace too. "
-    "On constant networks, the rule does as well on the regression as tuning by runs, "
+    "On constant networks, the rule does at least as well on the regression as tuning by runs, "
     "and it beats the static choice once the latency grows. On the language model, the longer delay costs as much in "
     "steps as it saves in waiting, so the rule beats the static choice only on the thinnest link. Compression adds "
-    "almost no steps to those that the delay costs.",
+    "only about a tenth to the steps of the delayed method.",
     our_bound=Contender(
         "DeCo-SGD with tuned delay and share",
         "dd_ef_sgd",

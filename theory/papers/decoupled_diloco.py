@@ -108,10 +108,10 @@ EXPERIMENT = Experiment(
     "that the saved bandwidth plays little part. The rounds, fragments and delay are the paper's, and the target is "
     "the loss that Adam reaches in about 400 steps.",
     finding="The resilience appears: failures slow Decoupled DiLoCo only by about the share of steps that its "
-    "learners miss, so it beats the same method in lockstep. But even without failures, it needs more steps than "
-    "data-parallel Adam here, probably because a few dozen rounds are too few for its untuned outer momentum. So the "
-    "two tie at 1.2 million chips, also at their best batches. Decoupled DiLoCo leads only at the highest rate of "
-    "failures.",
+    "learners miss, so it beats the same method in lockstep. But without failures, it is slower than "
+    "data-parallel Adam and needs about twice the steps, probably because a few dozen rounds are too few for its "
+    "untuned outer momentum. The two tie at 1.2 million chips, also at their best batches. Decoupled DiLoCo leads "
+    "only at the highest rate of failures.",
 )
 
 YEAR = Fraction(31_557_600)  # seconds

@@ -103,10 +103,10 @@ EXPERIMENT = Experiment(
     ),
     hindsight="We chose this model after runs on one with 128 weights, where a single entry is already 0.8 %.",
     finding=(
-        "The gain in time appears on all but the widest link, and a larger batch for the baseline takes away most of "
-        "it. But the compression is not free here: DGC needs more than twice the steps to reach the same loss, "
-        "probably because the run is short beside the time that an entry waits. Momentum correction and masking save "
-        "less than a fifth of the steps of gradient dropping."
+        "DGC is slower on the widest link and faster on all others, but a larger batch for the baseline takes away "
+        "most of its gain. The compression is not free here: DGC needs more than twice the steps to reach the same "
+        "loss, probably because the run is short beside the time that an entry waits. Momentum correction and masking "
+        "save about a fifth of the steps of gradient dropping."
     ),
 )
 
