@@ -82,7 +82,7 @@ EXPERIMENT = Experiment(
     finding="The effect appears: at half the budget, MATCHA needs as many steps as gossip on all links, and smaller "
     "budgets gain more. A larger batch also saves messages, and so removes much of the gain. The optimised "
     "probabilities add no clear gain over equal ones, probably because workers with shuffled samples need little "
-    "mixing. MATCHA is clearly ahead of periodic gossip only at the smallest budget.",
+    "mixing. MATCHA is clearly ahead of periodic gossip only at the two smallest budgets.",
     our_bound=Contender(
         "MATCHA",
         "gossip_sgd",

@@ -98,10 +98,10 @@ EXPERIMENT = Experiment(
     "Our runs have only about 1,000 steps, so the slow momentum has the memory 0.99 instead of 0.999, and so has "
     "every second moment. We do not know the paper's weight of that momentum, and take 0.9. The paper builds on "
     "ADOPT, a variant of Adam. Its theorem is about MT-DAO-SGDM, which neither clips nor divides by a root.",
-    finding="The effect appears. With rounds of 32 steps, MT-DAO needs about as many steps as data-parallel Adam, "
-    "while local Adam needs far more, and its gap grows with the round. Adam recovers most of the time with a larger "
-    "batch. With short rounds, MT-DAO even needs fewer steps than Adam, so its momentum would probably help without "
-    "local steps too.",
+    finding="The effect appears at the given batch. With rounds of 32 steps, MT-DAO needs about as many steps as "
+    "data-parallel Adam, while local Adam needs far more, and its gap grows with the round. With a larger batch, Adam "
+    "recovers most of the time, and the two tie. With short rounds, MT-DAO needs somewhat fewer steps than Adam, but "
+    "the seeds' intervals overlap.",
     papers_bound=Contender(
         "MT-DAO-SGDM",
         "mt_dao_sgdm(beta_1=0.999, omega_1=0.5, p_x=0.03125, p_1=0.03125, p_2=0.03125)",

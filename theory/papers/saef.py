@@ -97,10 +97,10 @@ EXPERIMENT = Experiment(
     ),
     finding=(
         "The effect appears in the steps on the language model: the step ahead allows a longer step size and saves "
-        "about a quarter of them, and more at a large batch. The average of the errors saves almost none there, and "
-        "on a narrow link its whole vectors use up the gain. On logistic regression at the given batch, SAEF saves "
-        "steps only at the smallest share, and it is no faster than plain error feedback at any share. With the "
-        "best batches, SAEF is faster on both tasks."
+        "about a quarter of them, and more at a large batch. The average of the errors saves few there, and on a "
+        "narrow link its whole vectors use up the gain. On logistic regression at the given batch, SAEF saves steps "
+        "only at the smallest share, and it is slower than plain error feedback at all but the largest, where they "
+        "tie. With the best batches, SAEF is faster on both tasks."
     ),
     our_bound=Contender(
         "SAEF without momentum",

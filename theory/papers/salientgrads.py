@@ -94,10 +94,10 @@ EXPERIMENT = Experiment(
         "had missed the target by far at that share."
     ),
     finding=(
-        "The effect appears in part. With half of the weights, a round costs half as much and the run needs about 50 "
-        "% more rounds, which leaves a small gain at either batch. A random mask does just as well there, so the gain "
-        "is not due to the saliencies. With a fifth of the weights, both masks stay slightly above the target loss "
-        "even after 16 times the budget, probably because this network has few weights to spare."
+        "The effect appears in part. With half of the weights, a round costs half as much and the run needs about 30 % "
+        "more rounds, which leaves a small gain at either batch. A random mask ties with it, so the saliencies add no "
+        "clear gain. With a fifth of the weights, both masks stay above the target loss even after 16 times the "
+        "budget, probably because this network has few weights to spare."
     ),
 )
 

@@ -108,9 +108,10 @@ EXPERIMENT = Experiment(
     hindsight="We chose Student noise after runs without heavy tails had shown no gain, and a trial with the tail "
     "index 1.5 had shown one.",
     finding="The effect appears on the quadratic: heavier tails force local SGD to take ever shorter steps, while "
-    "Bi2Clip's time hardly changes. At the heaviest tails, single draws decide the runs of local SGD, so the size of "
-    "the gain is very uncertain, and its tuning is rough. On the language model, Bi2Clip has no clear lead over "
-    "local SGD and stays behind local steps of Adam, probably because that noise has no heavy tails.",
+    "Bi2Clip's time shows no trend. At the heaviest tails, single draws decide the runs of local SGD, so the size of "
+    "the gain is very uncertain, and its tuning is rough. On the language model, Bi2Clip ties with local SGD and with "
+    "local steps of Adam at the given batch, probably because that noise has no heavy tails. With the best batches, "
+    "it is faster than local SGD.",
 )
 HEAVY = {"name": "one_minus_cos", "n": 1, "d": 1, "L": 1.0, "omega": 1.0, "noise": "pareto"}
 # E|noise|^a = scale^a*b/(b-a), b the tail; the gradient itself is at most L/omega = 1.

@@ -83,9 +83,9 @@ EXPERIMENT = Experiment(
     "eps is 0.001. Every phase is timed with its own messages.",
     hindsight="We added the schedules after runs on other tasks had shown no gain with a refresh at every step, and a "
     "large gain without any refresh.",
-    finding="The effect appears on slow links, also at the best batch. 0/1 Adam needs slightly more steps than 1-bit "
-    "Adam, but sends far less, and without its schedules the two tie. Most of the saving comes from the compressed "
-    "warm-up, because the run ends before the rounds reach their full length.",
+    finding="The effect appears on slow links, also at the best batch. At the given batch, 0/1 Adam needs about as "
+    "many steps as 1-bit Adam, but sends far less, and without its schedules the two tie. Most of the saving comes "
+    "from the compressed warm-up, because the run ends before the rounds reach their full length.",
     not_drawn="we know its rate only from memory",
 )
 
