@@ -14,7 +14,7 @@ property.
 baseline is a kind of Adam.
 3. All others classify digits with 128 weights.
 
-We set this rule after the first results were known. So the table also has all other races."""
+We set this rule after the first results were known. So the table also has the other races of each method."""
 
 
 def is_on_language(race: Race) -> bool:
