@@ -22,7 +22,7 @@ from verify_rates.checks._same_code import difference_from, identity_of
 from verify_rates.checks.reports.witness import stored_with_claim
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.solvers.method import REGISTRY, get_method, methods
+from verify_rates.solvers.method import REGISTRY, _catalogue, get_method, methods
 from verify_rates.solvers.methods.gd import gd as built_in_gd
 from verify_rates.theory._choose import rows
 from verify_rates.theory._lyapunov.stored import stored_theorem, stored_theorems
@@ -125,7 +125,7 @@ def test_two_files_may_not_take_one_name(named, file):
 
 @pytest.mark.slow
 def test_every_built_in_claim_keeps_its_method(named):
-    built_in = dict(methods())
+    built_in = dict(_catalogue())
     own = {name: named(name) for name in built_in}
     assert all(get_method(name) is own[name] for name in built_in)
     for claim in (claim for claim in claims().values() if claim.method):

@@ -371,7 +371,7 @@ MISPRINTS = {
     "another measure": ("gd.strong", r"\|\|x_k - x\*\|\|\^2", "[f(x_k) - f*]", "the measure"),
     "another class": ("gd.strong", "between mu and L", "between -L and L", "class of functions"),
     "a weaker compressor": ("ef_sgd.nonconvex", r"\(1 - delta\) \|\|v", "(1 - delta^2) ||v", "value of delta"),
-    "dependent workers": ("gd.nonconvex", r"\n  random draws are independent.*", "", "random draws are"),
+    "dependent workers": ("gd.nonconvex", r"\n.*random draws are independent.*", "", "random draws are"),
     "no bound on heterogeneity": ("ef_sgd.nonconvex", r"\n  mean \|\|grad f_i.*", "", "for every x"),
     "half a delay": ("dd_ef_sgd.nonconvex", r"\n  tau is a whole number", "", "are whole"),
     "another tie": ("diana.strong", r"beta = 1/\(1 \+ omega\)", "beta = 1/(2 + omega)", "beta"),
