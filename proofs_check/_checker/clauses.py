@@ -114,7 +114,7 @@ CLAUSES = {
         "and has the mean $f_i$",
     ),
     "independence": Clause(
-        "given the past, which includes all earlier calls, <draws> are independent across workers; "
+        "given all earlier calls, <draws> are independent across workers; "
         "a worker's distribution may depend only on the step, "
         "on that worker's earlier draws, and on the points of these draws and of this one"
     ),

@@ -119,6 +119,4 @@ def test_unbiased_compressors_are_said_to_be_independent():
     """With one sign for all, C(v) = v +- v would multiply the mean square on x^2/2 by (1 + 4)/2 in a step."""
     answer = vr.rate("cgd", {"gamma": 1.5}, mu=MU, n=16, compressor={"omega": 1}, factor=0.9)
     assert answer.ok
-    assert "given the past, which includes all earlier calls, random draws are independent across workers" in str(
-        answer
-    )
+    assert "given all earlier calls, random draws are independent across workers" in str(answer)

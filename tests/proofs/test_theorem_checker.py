@@ -75,7 +75,7 @@ def test_the_textbook_proof_of_sgd_is_accepted():
         "sigma2 after k steps, for every k >= 0, of the method written in it, called gd; D = |x_0 - x*|^2; "
         "for n workers with L-smooth mu-strongly convex functions, "
         "where given the past, the noise of a gradient has mean 0 and E||noise||^2 <= sigma2; "
-        "given the past, which includes all earlier calls, random draws are independent across workers; "
+        "given all earlier calls, random draws are independent across workers; "
         "a worker's distribution may depend only on the step, "
         "on that worker's earlier draws, and on the points of these draws and of this one"
     )
