@@ -259,9 +259,9 @@ def get_data(
         of_files = account_of_files(data, files)
 
         def from_the_files() -> Dataset:
-            made = _finished(_of_files(name, files, options, of_files), options)
-            ids = made.account.likely_ids if drop is None else ()  # else the problem says what is dropped
-            return replace(made, as_standardised=_as_standardised(path or files[0], written, ids))
+            dataset = _finished(_of_files(name, files, options, of_files), options)
+            ids = dataset.account.likely_ids if drop is None else ()  # else the problem says what is dropped
+            return replace(dataset, as_standardised=_as_standardised(path or files[0], written, ids))
 
         read = _last.get(repr([name, options, written, of_files]), files, from_the_files)
     else:
@@ -346,11 +346,11 @@ def _with_categories(source: str, samples: Samples, has_clients: bool) -> Sample
     """Its columns of words become features, after all others."""
     if not samples.words:
         return samples
-    made = [categories_of(source, column, has_clients) for column in samples.words]
-    names = [name for one in made for name in one.names]
-    account = samples.account.warning(*(warning for one in made for warning in one.warnings))
+    encoded = [categories_of(source, column, has_clients) for column in samples.words]
+    names = [name for one in encoded for name in one.names]
+    account = samples.account.warning(*(warning for one in encoded for warning in one.warnings))
     return samples._replace(
-        A=np.hstack([samples.A, *(one.block for one in made)]),
+        A=np.hstack([samples.A, *(one.block for one in encoded)]),
         columns=(*samples.columns, *names) if len(samples.columns) == samples.A.shape[1] else (),
         account=account._replace(features=(account.features or 0) + len(names)),
         words=(),
