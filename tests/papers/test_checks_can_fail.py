@@ -19,6 +19,7 @@ from verify_rates.checks._base.verdicts import Verdict, outcome
 from verify_rates.checks._by_runs.formula import check_formula, function_of
 from verify_rates.theory.claims import Claim, claims, product
 from verify_rates.theory.papers import adaptive_dfl, saef, zero_one_adam
+from verify_rates.theory.protocols import _cluster, _sparse
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL, Found
 
 BY_HAND = (
@@ -41,7 +42,7 @@ SWAPPED = {
     ast.Lt: ast.LtE,
     ast.Gt: ast.GtE,
 }
-MODELS = [f"verify_rates.theory.protocols.{name}" for name in ("cluster", "sparse")]
+MODELS = [_cluster.__name__, _sparse.__name__]
 
 
 def body(function):
