@@ -60,13 +60,35 @@ def paths():
             value = getattr(loaded, node.name)
             function = getattr(value, "py_func", value)
             takes = arguments(function) if inspect.isfunction(function) or inspect.isclass(value) else {}
-            own = [*vars(value), *vars(value).get("__annotations__", ())] if inspect.isclass(value) else []
-            yield f"{short}.{node.name}", takes | {"members": sorted({key for key in own if not key.startswith("_")})}
+            yield f"{short}.{node.name}", takes | {"members": own_members(value)}
+
+
+def own_members(value):
+    own = [*vars(value), *vars(value).get("__annotations__", ())] if inspect.isclass(value) else []
+    return sorted({key for key in own if not key.startswith("_")})
+
+
+def located(path):
+    """The object under an import path; None if it is gone."""
+    module, _, name = path.rpartition(".")
+    try:
+        return getattr(importlib.import_module(f"verify_rates.{module}"), name, None)
+    except ModuleNotFoundError:
+        return None
+
+
+def moved_classes(releases):
+    """The members of the earlier releases' classes.  Users hold their objects, even if their module is now private."""
+    for file in sorted(releases.glob("*/paths.json.gz")):
+        for path in json.loads(gzip.decompress(file.read_bytes())):
+            if inspect.isclass(value := located(path)):
+                yield path, {"members": own_members(value)}
 
 
 def record(folder):
     folder.mkdir(exist_ok=True)
-    for name, data in {"interface": interface(), "paths": dict(paths())}.items():
+    by_path = dict(moved_classes(folder.parent)) | dict(paths())
+    for name, data in {"interface": interface(), "paths": by_path}.items():
         (folder / f"{name}.json.gz").write_bytes(gzip.compress(json.dumps(data).encode(), mtime=0))
 
 

@@ -2,7 +2,6 @@
 
 import enum
 import gzip
-import importlib
 import inspect
 import json
 from fractions import Fraction
@@ -10,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
-from public_interface import arguments, interface
+from public_interface import arguments, interface, located
 
 import verify_rates as vr
 from verify_rates.cli import main
@@ -18,7 +17,7 @@ from verify_rates.solvers.method import get_method
 from verify_rates.support.plain import Plain
 from verify_rates.theory.claims import claims
 
-pytestmark = pytest.mark.parametrize("release", ["d4890b8", "99c607a", "5d3a062", "a3d6f22", "1.0.0", "1.1.0"])
+pytestmark = pytest.mark.parametrize("release", ["d4890b8", "99c607a", "5d3a062", "a3d6f22", "1.0.0", "1.1.0", "1.2.0"])
 
 FOLDER = Path(__file__).parents[1] / "data" / "released"
 # Users hold objects of these classes, and of every subclass of Plain.
@@ -39,15 +38,6 @@ HELD = {
 
 def stored(release, name):
     return json.loads(gzip.decompress((FOLDER / release / f"{name}.json.gz").read_bytes()))
-
-
-def located(path):
-    """The object under an import path; None if it is gone."""
-    module, _, name = path.rpartition(".")
-    try:
-        return getattr(importlib.import_module(f"verify_rates.{module}"), name, None)
-    except ModuleNotFoundError:
-        return None
 
 
 def takes_old_calls(value, before):
