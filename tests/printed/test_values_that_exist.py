@@ -170,7 +170,8 @@ def test_a_run_that_is_bad_only_for_a_small_n_refutes_no_limit():
 
 
 @pytest.mark.exhaustive
-def test_a_tuned_proof_certifies_a_count():
+def test_a_tuned_proof_certifies_a_count(monkeypatch):
+    monkeypatch.delenv("VERIFY_RATES_PROOF_SECONDS")  # other tests turn the proofs of claims off
     result = checked(steps=SGD, exists=STEP)
     assert result.verdict is Verdict.CERTIFIED
     assert "by tuning gamma in the proved bound O(F0/(N*gamma) + L*gamma*sigma2/n)" in result.scope
