@@ -509,7 +509,16 @@ def test_the_order_of_the_workers_does_not_matter(engine, monkeypatch):
     turned = SimpleNamespace(name="turned", n=4, W=ring.W[np.ix_(order, order)])
     runs = {"compressor": "randk(k=2)", "steps": 200, "engine": engine}
     alike = {name: m for name, m in shipped().items() if name not in ("ab_training", "gtopk")}  # groups, and a tree
-    first = [simulate(m, base, hyper_of(m), topology=ring, **runs) for m in alike.values()]
+    ages = np.random.default_rng(0).integers(2, size=(200, 4))  # a run would draw them by the workers' places
+
+    def run_all(problem, topology, ages):
+        delays = dict.fromkeys(("async_sgd", "fedbuff"), ages)
+        return [
+            simulate(m, problem, hyper_of(m), topology=topology, delays=delays.get(name), **runs)
+            for name, m in alike.items()
+        ]
+
+    first = run_all(base, ring, ages)
 
     def draws(n, seed, trial, original=plan.generators):
         workers, shared = original(n, seed, trial)
@@ -517,7 +526,7 @@ def test_the_order_of_the_workers_does_not_matter(engine, monkeypatch):
 
     unturned = simulate("ef_sgd", Permuted(base, order), {"gamma": 0.05}, **runs)  # other draws: another answer
     monkeypatch.setattr(arrays, "generators", draws)
-    second = [simulate(m, Permuted(base, order), hyper_of(m), topology=turned, **runs) for m in alike.values()]
+    second = run_all(Permuted(base, order), turned, ages[:, order])
     for a, b in zip(first, second, strict=True):
         kinds = get_method(a.settings["method"]).kinds
         for name, v in a.final.items():

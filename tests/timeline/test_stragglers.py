@@ -174,9 +174,8 @@ def test_the_command(tmp_path):
         main, [*given, "--stragglers", "exponential(mean=1s, least=0.5s)", "--workers", "4", "--json"]
     )
     found = json.loads(done.stdout)
-    known = stragglers(
-        "dd_ef_sgd", {"tau": 1}, compute="exponential(mean=1s, least=0.5s)", n=4, latency=0.1, bandwidth=1e9, size=1e6
-    )
+    network = {"n": 4, "latency": 0.1, "bandwidth": 1e9, "size": 1e6, "collective": "ring"}  # the command's default
+    known = stragglers("dd_ef_sgd", {"tau": 1}, compute="exponential(mean=1s, least=0.5s)", **network)
     assert (
         done.exit_code == 0
         and found["stragglers"]["seconds_per_step"] == known.seconds_per_step
