@@ -43,7 +43,8 @@ def test_no_bound_for_any_pair_of_features_is_beaten():
     """NET_SEED chooses other spellings.  A question that takes too long is left out, and fails nothing."""
     cover = net.Cover(seed=int(os.environ.get("NET_SEED", "1")))
     results = list(cover)
-    assert [str(result) for result in results if result.outcome in net.FAULTS] == []
+    faults = [str(result) for result in results if result.outcome in net.FAULTS]
+    assert not faults, "\n".join(faults)
     slow = [result.question for result in results if result.outcome is net.Outcome.SLOW]
     left_out = set().union(*(pairs_in(question.features) for question in slow)) - cover.attacked
     assert len(cover.attacked & PAIRS) > len(PAIRS - left_out) / 2

@@ -211,6 +211,22 @@ def test_a_bound_scales_with_L():
     assert (at(1000).factor, at(1000).floor) == pytest.approx((at(1).factor, at(1).floor), rel=0.02)
 
 
+def uneven_and_stale(s, w, h, t):
+    return State(s.x - h.gamma * vr.mean(w, vr.uneven_grad(w, vr.stale(w, s.x), 1, 0.5)), s.e)
+
+
+def uneven_and_late(s, w, h, t):
+    q, arrived = vr.delay(w, s.q, vr.mean(w, vr.uneven_grad(w, s.x, 1, 0.5)))
+    return Queued(s.x - h.gamma * arrived, q)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("step", "state", "tau"), [(uneven_and_stale, State, 2), (uneven_and_late, Queued, 100)])
+def test_the_search_and_the_checker_split_the_noise_of_an_operator_alike(step, state, tau):
+    method = Method(step.__name__, step, state, Hyper)
+    assert vr.rate(method, {"gamma": 0.1 / tau, "tau": tau}, mu=0.25, n=4, sigma2=1).checked
+
+
 @pytest.mark.slow
 def test_error_feedback_reads_the_new_model():
     def step(s, w, h, t):

@@ -91,10 +91,9 @@ class StaleRound(SummedRound):
         tau = self.question.hyper._asdict()["tau"]
         ((model, lag),) = world.stale_reads
         move = self._move_of(model, *states)
-        fresh = {j: c for j, c in move.mean.items() if world.past.origins[0][j].draw is not None}
-        xi = Vec(fresh, {}, False)
-        of_xi = world.unknown(lag) if fresh else NOTHING
+        xi = world.drawn_part(move)
+        of_xi = NOTHING if xi.is_zero else world.unknown(lag)
         yield fading_sum(0, 0, lag - of_xi, move - xi, kappa * tau * tau)
-        if fresh:
+        if not xi.is_zero:
             is_short = isinstance(tau, int) and tau < MAXIMAL
             yield fading_sum(0, 2 if is_short else 1, of_xi, xi, kappa * tau * (tau if is_short else MAXIMAL))

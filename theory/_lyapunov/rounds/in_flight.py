@@ -141,8 +141,7 @@ class SummedRound(QueuedRound):
                 if part(arrived).is_zero:
                     continue
                 w, held = part(item + next_p - p), part(total + p)
-                drawn = {j: c for j, c in w.sides[side].items() if world.past.origins[side][j].draw is not None}
-                noise = part(Vec(drawn, drawn, False))
+                noise = world.drawn_part(w)
                 parts = [one for one in ((tau, tau, w - noise), (tau, 1, noise), (1, 1, part(p))) if not one[2].is_zero]
                 free = [world.unknown(mean=not side, deviation=bool(side)) for _ in parts[1:]]
                 sums = [part(arrived), held - sum(free, NOTHING), *free]

@@ -18,7 +18,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._operators.built_in import OPERATORS
+from verify_rates.solvers._operators.built_in import OPERATORS, RobustMean
 from verify_rates.solvers._operators.declared import (
     BuiltIn,
     Operator,
@@ -140,6 +140,12 @@ class OperatorCalls:
     def operators(self) -> list[tuple[Operator, int]]:
         """Those that were applied, with their numbers of arguments."""
         return list(dict.fromkeys((one.operator, one.arguments) for one in self._applied.values()))
+
+    @property
+    def whole_results(self) -> list[Vec]:
+        """Those that the checker takes as one unknown.  Here each is its ``near`` part plus its latest unknown."""
+        calls = self._applied.values()
+        return [one.result for one in calls if not (one.operator.draws or isinstance(one.operator, RobustMean))]
 
     def result(
         self,

@@ -110,6 +110,17 @@ class RandomRound(DirectedPoints):
         with self.past.knowing_all():
             return self.unknown(deviation=False)
 
+    def drawn_part(self, v: Vec) -> Vec:
+        """The draws in a per-worker v, as the checker counts them: not those inside the result of an operator."""
+        for u in reversed(self.operator_calls.whole_results):
+            for side, part in enumerate((means, deviations)):
+                if u.sides[side]:
+                    v = v - v.sides[side].get(max(u.sides[side]), ZERO) * part(u)
+        of_means, of_deviations = (
+            {k: c for k, c in v.sides[side].items() if self.past.origins[side][k].draw is not None} for side in (0, 1)
+        )
+        return Vec(of_means, of_deviations, False)
+
     def _for_operator(self, wanted: Unknown) -> Vec:
         after = [*wanted.after, self.everything_drawn()] if wanted.sees_all else wanted.after
         new = self.unknown(*after, deviation=not wanted.common)
