@@ -21,6 +21,7 @@ from verify_rates.checks.reports.report import Report
 from verify_rates.checks.reports.result import Result
 from verify_rates.cli import main
 from verify_rates.cli._front import SECTIONS
+from verify_rates.solvers.method import REGISTRY
 from verify_rates.theory._choose import decision, rows
 from verify_rates.theory._letters.told import ROOM
 from verify_rates.theory._lyapunov.state_theorem.short import on_one_screen
@@ -67,6 +68,7 @@ def run(tmp_path, monkeypatch):
     monkeypatch.setattr(decision, "built_in", lambda *_: [rows.baseline()])
     (tmp_path / "train.py").write_text(LOOP)
     for name in ("mine", "false"):
+        monkeypatch.delitem(REGISTRY, name, raising=False)  # the tests of another module may have used that name
         assert CliRunner().invoke(main, ["new", f"{name}.py"]).exit_code == 0
     false = tmp_path / "false.py"
     false.write_text(false.read_text().replace("**(2*N)", "**(3*N)"))
