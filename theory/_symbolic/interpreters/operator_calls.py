@@ -143,7 +143,10 @@ class OperatorCalls:
 
     @property
     def whole_results(self) -> list[Vec]:
-        """Those that the checker takes as one unknown.  Here each is its ``near`` part plus its latest unknown."""
+        """The results that the checker takes as one unknown each.
+
+        The search writes such a result as its ``near`` part plus a new unknown, which has the highest number in it.
+        """
         calls = self._applied.values()
         return [one.result for one in calls if not (one.operator.draws or isinstance(one.operator, RobustMean))]
 
