@@ -44,6 +44,7 @@ SIGMAS = 6.0  # standard errors of a sampled mean; a correct declaration fails w
 INDEPENDENCE_DRAWS = 400  # at each point
 REPEATED_DRAWS = 16  # two generators agree in so many draws from two samples with probability 1e-5
 CORRELATION = 0.01  # share by which the variance of the workers' mean may be off; rare outcomes may have been missed
+_SHORTER_STEPS = 8  # so often a difference that crosses a kink is taken again, over a tenth of the length
 _SINGLE_ROUNDING = 2.0**-24
 _SINGLE_STEP, _SINGLE_RTOL = 1e-3, 0.02  # of differences of a value in float32; so long a step may cross a ReLU's kinks
 
@@ -240,24 +241,41 @@ def _gradients(
             v = v / np.linalg.norm(v) + 2 * _normalised(weighted_mean(problem, problem.grads(x))[None])[0]
         v /= np.linalg.norm(v)
         h = step * (1 + float(np.linalg.norm(x)))
-        ends = [(problem.value(x + k * h * v), problem.value(x - k * h * v)) for k in (1.0, 0.5)]
-        coarse, fine = ((high - low) / (2 * k * h) for (high, low), k in zip(ends, (1.0, 0.5), strict=True))
-        slope, difference = (
-            float(weighted_mean(problem, problem.grads(x)) @ v),
-            (4 * fine - coarse) / 3,
-        )  # without the terms of h^2
-        rounding = unit * (abs(ends[0][0]) + abs(ends[0][1])) / h
-        L = abs(problem.constants.L)
-        if math.isinf(L):  # what the gradients do along this segment
-            change = weighted_mean(problem, problem.grads(x + h * v) - problem.grads(x - h * v))
-            L = float(np.linalg.norm(change)) / (2 * h)
-        size = float(np.linalg.norm(weighted_mean(problem, problem.grads(x)))) + h * L
-        jump = min(
-            abs(coarse - fine), h * L / 2
-        )  # where the curvature jumps, as in a Huber function, an error of order h remains
-        if not abs(slope - difference) <= rtol * size + rounding + jump:
-            told = f"the gradient along a direction is {slope:.8g}, but the value's slope is {difference:.8g}."
-            yield Finding("grads", difference, slope, told, x)
+        finding = _wrong_slope(problem, x, v, h, rtol, unit)
+        for _ in range(_SHORTER_STEPS):
+            if finding is None or not _has_kink(problem, x, h * v, rtol):
+                break
+            h /= 10
+            finding = _wrong_slope(problem, x, v, h, rtol, unit)
+        yield finding
+
+
+def _wrong_slope(problem: Oracle, x: np.ndarray, v: np.ndarray, h: float, rtol: float, unit: float) -> Finding | None:
+    """Compare the gradient along v with the values between x - h v and x + h v, whose relative error is ``unit``."""
+    ends = [(problem.value(x + k * h * v), problem.value(x - k * h * v)) for k in (1.0, 0.5)]
+    coarse, fine = ((high - low) / (2 * k * h) for (high, low), k in zip(ends, (1.0, 0.5), strict=True))
+    difference = (4 * fine - coarse) / 3  # without the terms of h^2
+    gradient = weighted_mean(problem, problem.grads(x))
+    slope = float(gradient @ v)
+    rounding = unit * (abs(ends[0][0]) + abs(ends[0][1])) / h
+    L = abs(problem.constants.L)
+    if math.isinf(L):  # what the gradients do along this segment
+        change = weighted_mean(problem, problem.grads(x + h * v) - problem.grads(x - h * v))
+        L = float(np.linalg.norm(change)) / (2 * h)
+    size = float(np.linalg.norm(gradient)) + h * L
+    # Where the curvature jumps, as in a Huber function, an error of order h remains.
+    jump = min(abs(coarse - fine), h * L / 2)
+    if abs(slope - difference) <= rtol * size + rounding + jump:
+        return None
+    told = f"the gradient along a direction is {slope:.8g}, but the value's slope is {difference:.8g}."
+    return Finding("grads", difference, slope, told, x)
+
+
+def _has_kink(problem: Oracle, x: np.ndarray, move: np.ndarray, rtol: float) -> bool:
+    """Whether the gradient jumps between x - move and x + move.  A difference of values then misses the slope at x."""
+    before, here, after = (weighted_mean(problem, problem.grads(point)) for point in (x - move, x, x + move))
+    size = max(np.linalg.norm(gradient) for gradient in (before, here, after))
+    return bool(np.linalg.norm(before - 2 * here + after) > rtol * size)
 
 
 def _curvature(

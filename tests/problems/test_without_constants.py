@@ -154,3 +154,16 @@ def test_a_claim_does_not_pass_for_lack_of_a_constant(constants, says):
     text = vr.check([claim], jobs=1).details()
     assert "1 inconclusive" in text
     assert says in text
+
+
+def distance_from(kink, factor):
+    constants = {"convex": True, "f_star": 0, "x_star": np.full(4, kink)}
+    return bare(lambda x: np.abs(x - kink).sum(), lambda i, x: factor * np.sign(x - kink), constants=constants)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kink", [1e3, 1e5])
+def test_a_kink_far_from_zero_is_no_wrong_gradient(kink):
+    assert distance_from(kink, factor=1).value(np.full(4, kink + 1)) == 4
+    with pytest.raises(vr.UsageError, match="the value's slope is"):
+        distance_from(kink, factor=1.1)
