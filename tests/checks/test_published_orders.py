@@ -59,13 +59,12 @@ def test_a_damaged_theorem_is_refuted(name):
 
 
 @pytest.mark.exhaustive
-def test_the_damaged_step_limit_of_gradient_tracking_is_missed_with_a_warning():
-    # A miss: the next test shows that the claim is false. The search tries no worker with a concave function.
-    report = checked(CASES["tracking"].damaged)
-    assert report.results[0].verdict is Verdict.CONSISTENT
-    assert "No run was sensitive to the step limit gamma <= 1/(50*L), so a mistake" in report.details()
-    assert "gamma <= 1/(50*L)" in report.results[0].message.partition("step limits not tested")[2]
-    assert "and negative curvature with noise or unequal workers." in report.details()
+def test_the_damaged_step_limit_of_gradient_tracking_is_doubted():
+    # The next test shows that the claim is false. The search sees the constant grow, but ends before it can refute.
+    result = checked(CASES["tracking"].damaged).results[0]
+    assert result.verdict is Verdict.INCONCLUSIVE
+    assert result.message.startswith("no C seems to work")
+    assert "the search has reached its limit for N" in result.message
 
 
 def test_gradient_tracking_never_settles_under_the_damaged_step_limit():
