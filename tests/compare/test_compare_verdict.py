@@ -11,12 +11,13 @@ import verify_rates as vr
 from verify_rates._compare.answer.result import Growth, Outcome
 from verify_rates._compare.question.axes import axes_of
 from verify_rates._compare.question.entries import Entry
+from verify_rates._compare.question.messages import Messages
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.runs.subject import Subject
-from verify_rates._compare.runs.tuning import Start, searched
+from verify_rates._compare.runs.tuning import Ending, Start, at_or_below, searched
 from verify_rates._compare.theory import exponents
 from verify_rates._compare.theory.bounded import Bounded
 from verify_rates._compare.theory.promises import Promise, excess
@@ -163,6 +164,18 @@ def test_an_accuracy_must_last():
 def test_a_running_mean_from_few_records_is_exact_on_a_line():
     terms = np.linspace(10, 1, 13)[None]
     assert running_mean(terms[:, ::4], 4)[0, 1:] == pytest.approx([terms[0, :k].mean() for k in (4, 8, 12)])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("eta", "ending"), [(0.2, Ending.REACHED), (0.5, Ending.DIVERGES)])
+def test_a_run_that_passes_the_accuracy_before_its_workers_drift_apart_has_no_time(eta, ending):
+    # At eta = 0.5 the mean is accurate after 13 steps, and the error passes 1e30 after 3,000.
+    task = Task(get_problem("logistic(n=8, lam=0.01, shards=label)"), convex=True, target=1e-4)
+    messages = Messages.of("topk:25%", task.problem.d)
+    runner = Runner(get_method("cold"), "distance", "last", messages, options={"topology": "ring"})
+    settings = {"eta": eta, "delta": 8 / 30}
+    assert runner.arrival(task, settings, 18.14, runner.eps(task), 40, fresh=False).steps < 20
+    assert at_or_below(runner, task, settings, runner.eps(task), 18.14, 17).ending is ending
 
 
 def test_tuning_takes_no_step_at_which_the_workers_drift_apart():

@@ -56,6 +56,7 @@ SEARCH_SEEDS = 2
 FEWEST_SEEDS = 3  # of a run that measures
 FEW_STEPS = 200  # they are not worth a compilation
 SHOWS_DRIFT = 200  # the fewest steps of a run with gossip
+SLOW_DRIFT = 3000  # steps that show a drift of a quarter of a percent in each
 DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
 FRESH = 10**6  # is added to the seed for runs that confirm a finding
 PROBE = 1e-6  # a step size over which the gradient does not change, times L
@@ -237,10 +238,24 @@ class Runner:
             finer = self.curve(task, shorter, eps, self.record(task, shorter))
             if finer.needed() < math.inf:
                 run, curve = shorter, finer
+        is_short = run.steps < SLOW_DRIFT
+        if fresh and is_short and curve.needed() < math.inf and self.drifts_later(task, settings, gamma):
+            curve = curve.as_diverged()
         drawn = []
         if fresh and curve.needed() < math.inf:
             drawn = self.kept.get(["draws", self._key_of_run(task, run), curve.eps, eps], curve.drawn_again)
         return Arrival(curve.needed(), curve.level, curve.diverged, drawn, run, curve.crossing())
+
+    def drifts_later(self, task: Task, settings: Settings, gamma: float) -> bool:
+        """Whether gossiping workers drift apart in a long run.  Their mean may well pass the accuracy before.
+
+        A race to a loss is not tried so, since it often trains a costly model.
+        """
+        if "topology" not in self.options or task.is_training:
+            return False
+        every = self.period(settings) * math.ceil(SLOW_DRIFT / RECORDS[False] / self.period(settings))
+        record = self.record(task, Run(Choice(settings), gamma, every * RECORDS[False], every, 1, self.seed))
+        return record.drifts or not np.isfinite(record.values).all()
 
     def record(self, task: Task, run: Run) -> Record:
         """What the run has measured.  It is kept."""

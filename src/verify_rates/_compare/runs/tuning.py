@@ -14,9 +14,9 @@ import math
 from enum import StrEnum
 from typing import NamedTuple
 
-from verify_rates._compare.question.settings import Choice, Settings
+from verify_rates._compare.question.settings import Settings
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import LONG_RUN, MOST_STEPS, RECORDS, Arrival, Run, Runner
+from verify_rates._compare.runs.runner import LONG_RUN, MOST_STEPS, Arrival, Runner
 from verify_rates._support.climb import climbed
 
 FIRST_LAGS = 100  # the first length of the runs if nothing is known, in the steps that a gradient is under way
@@ -31,7 +31,6 @@ SETTLED = 10  # times the steps of exact gradient descent; after them, slowness 
 LEAST_PATIENCE = {True: 80_000, False: 20_000}  # steps before stalled runs are given up, with and without convexity
 UNMOVED = 0.5  # share of the first error; a run above it says nothing about the best step size
 SHORT_RUN = 500  # steps; a longer run is too noisy and too costly for the fine strides
-SLOW_DRIFT = 3000  # steps that show a drift of a quarter of a percent in each
 FINE_STRIDES = (1 / 4, 1 / 8)  # of the binary logarithm of the step size
 LUCKY = 1.25  # if fresh seeds need this many times the steps of the search, shorter step sizes are measured too
 GENTLER = (2, 4, 8, 16)  # if none of these arrives, the step size shrinks and the run grows by these factors
@@ -103,7 +102,7 @@ def confirmed(runner: Runner, task: Task, settings: Settings, eps: float, found:
     has_arrived = found.ending is Ending.REACHED
     if has_arrived and (found.arrival.steps <= SHORT_RUN or not runner.is_random(task, settings)):
         found = _refined(runner, task, settings, eps, found)
-    if "topology" in runner.options and not (found.arrival.diverged or task.is_training):
+    if not found.arrival.diverged:
         found = found._replace(gamma=_without_drift(runner, task, settings, found.gamma))
     if not has_arrived:
         return found
@@ -128,9 +127,9 @@ def at_or_below(runner: Runner, task: Task, settings: Settings, eps: float, gamm
     best = min(runs, key=lambda run: (run.arrival.steps, run.arrival.level))
     for factor in GENTLER:
         if best.ending is Ending.REACHED or best.horizon >= MOST_STEPS:
-            break
+            return best
         best = measured(runner, task, settings, eps, gamma / factor, factor * expected)
-    return best
+    return best._replace(ending=Ending.DIVERGES) if best.arrival.diverged else best
 
 
 def _refined(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
@@ -143,11 +142,8 @@ def _refined(runner: Runner, task: Task, settings: Settings, eps: float, found: 
 
 def _without_drift(runner: Runner, task: Task, settings: Settings, gamma: float) -> float:
     """Just above the longest stable step size, workers drift apart too slowly for a short run to show it."""
-    every = runner.period(settings) * math.ceil(SLOW_DRIFT / RECORDS[False] / runner.period(settings))
     for shorter in (gamma * 2**-stride for stride in (0, *reversed(FINE_STRIDES))):
-        if not runner.record(
-            task, Run(Choice(settings), shorter, every * RECORDS[False], every, 1, runner.seed)
-        ).drifts:
+        if not runner.drifts_later(task, settings, shorter):
             return shorter
     return gamma
 
