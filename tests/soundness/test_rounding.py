@@ -125,6 +125,21 @@ def test_an_exact_step_leaves_the_rounding_of_a_far_start(measure, start):
     assert outcome(on_run(claim(f"0.99*{LINEAR}*{start}", measure), gamma=0.3333, **run)) is Verdict.REFUTED
 
 
+def squared_distance(s, w, h):
+    return vr.sqnorm(w, s.x - vr.optimum(w))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("factor", "has_note"), [(0.9, True), (1, False)])
+def test_a_run_that_only_the_allowance_brings_below_its_bound_is_named(factor, has_note):
+    run = {"problem": quadratic(L=1e6, mu=1e6), "gamma": 3e-7, "N": 20}
+    theorem = claim(f"{factor}*{LINEAR}*R2", squared_distance, when=("gamma*L<=1", "L>=1e6", "N>=20"), runs=[run])
+    report = vr.check([theorem], jobs=1)
+    assert report["rounding.1"].verdict is Verdict.CONSISTENT
+    assert ("a run measured 1.11 times the bound" in str(report)) is has_note
+    assert ("allowance" in report.details()) is has_note
+
+
 @pytest.mark.slow
 def test_short_steps_stall_before_the_minimiser():
     run = {"problem": quadratic(L=1, mu=1, radius=100), "gamma": 1e-4}

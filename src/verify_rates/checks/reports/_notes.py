@@ -18,6 +18,7 @@ from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory.claims import Claim
 
 MOST_EXPLAINED = 5  # a longer list of claims is left to the JSON report
+VISIBLY_ABOVE = 1.01  # a run above this multiple of its bound gets a sentence, even if rounding may explain it
 LOGS = f"{Hint.ALL_CLAIMS} the log of each search."
 MEASURES = {"grad_norm": "squared gradient", "function_gap": "function gap", "distance": "squared distance"}
 TAKEN = {
@@ -188,6 +189,12 @@ def on_coverage(results: Sequence[Result], attacked: bool, is_brief: bool = Fals
         yield f"Without V0 in the bound, a claim covers only starts with V0 <= 1: {_ids(small_starts)}."
     for proviso in dict.fromkeys(filter(None, (result._proviso for result in passed))):
         yield f"{_ids([result for result in passed if result._proviso == proviso])}: {proviso}."
+    for result in passed:
+        if (ratio := _before_allowance(result)) > VISIBLY_ABOVE:
+            yield (
+                f"{result.claim.id}: a run measured {ratio:.3g} times the bound, but rounding may explain that. "
+                "Its measured/bound is what is left after the allowance for rounding."
+            )
     consistent = [
         result for result in passed if result.verdict is Verdict.CONSISTENT and not (is_brief and result.tested)
     ]
@@ -200,6 +207,16 @@ def on_coverage(results: Sequence[Result], attacked: bool, is_brief: bool = Fals
     if listed_only := sum(map(_at_listed_points_only, passed)):
         advice = "" if attacked else f" An attack searches the {Hint.ATTACK}."
         yield f"{counted(listed_only, 'claim')} passed at the listed points only.{advice}"
+
+
+def _before_allowance(result: Result) -> float:
+    """The largest measured/bound of the runs without noise.  A run that has fallen to mere rounding does not count."""
+    ratios = [0.0]
+    for check in result.checks:
+        is_plain_run = check.witness and check.witness.get("kind") == "run" and not check.samples
+        if check.witness and is_plain_run and check.relation == "<=" and check.bound and check.lower > 0:
+            ratios.append(check.witness["value"] / check.bound)
+    return max(ratios)
 
 
 def _at_listed_points_only(result: Result) -> bool:
