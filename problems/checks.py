@@ -44,7 +44,8 @@ SIGMAS = 6.0  # standard errors of a sampled mean; a correct declaration fails w
 INDEPENDENCE_DRAWS = 400  # at each point
 REPEATED_DRAWS = 16  # two generators agree in so many draws from two samples with probability 1e-5
 CORRELATION = 0.01  # share by which the variance of the workers' mean may be off; rare outcomes may have been missed
-_SHORTER_STEPS = 8  # so often a difference that crosses a kink is taken again, over a tenth of the length
+_SHORTER_STEPS = 8  # so often a difference that crosses a kink is taken again
+_SHORTER_BY = 10  # the factor between two such lengths
 _SINGLE_ROUNDING = 2.0**-24
 _SINGLE_STEP, _SINGLE_RTOL = 1e-3, 0.02  # of differences of a value in float32; so long a step may cross a ReLU's kinks
 
@@ -245,7 +246,7 @@ def _gradients(
         for _ in range(_SHORTER_STEPS):
             if finding is None or not _has_kink(problem, x, h * v, rtol):
                 break
-            h /= 10
+            h /= _SHORTER_BY
             finding = _wrong_slope(problem, x, v, h, rtol, unit)
         yield finding
 
@@ -272,7 +273,7 @@ def _wrong_slope(problem: Oracle, x: np.ndarray, v: np.ndarray, h: float, rtol: 
 
 
 def _has_kink(problem: Oracle, x: np.ndarray, move: np.ndarray, rtol: float) -> bool:
-    """Whether the gradient jumps between x - move and x + move.  A difference of values then misses the slope at x."""
+    """Whether the gradient jumps or bends between x - move and x + move.  A difference then misses the slope at x."""
     before, here, after = (weighted_mean(problem, problem.grads(point)) for point in (x - move, x, x + move))
     size = max(np.linalg.norm(gradient) for gradient in (before, here, after))
     return bool(np.linalg.norm(before - 2 * here + after) > rtol * size)
