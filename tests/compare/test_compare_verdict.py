@@ -17,13 +17,14 @@ from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.runs.subject import Subject
-from verify_rates._compare.runs.tuning import Ending, Start, at_or_below, searched
+from verify_rates._compare.runs.tuning import Ending, Start, at_or_below, confirmed, searched
 from verify_rates._compare.theory import exponents
 from verify_rates._compare.theory.bounded import Bounded
 from verify_rates._compare.theory.promises import Promise, excess
 from verify_rates._compare.theory.verdict import verdict_on
 from verify_rates._compare.theory.worst_case import WorstCase
 from verify_rates.problems import get_problem
+from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._seconds.claimed import law_of_claim
 from verify_rates.theory._seconds.law import Law
@@ -176,6 +177,39 @@ def test_a_run_that_passes_the_accuracy_before_its_workers_drift_apart_has_no_ti
     settings = {"eta": eta, "delta": 8 / 30}
     assert runner.arrival(task, settings, 18.14, runner.eps(task), 40, fresh=False).steps < 20
     assert at_or_below(runner, task, settings, runner.eps(task), 18.14, 17).ending is ending
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("convex", [True, False])
+def test_a_run_that_passes_the_accuracy_before_its_delay_makes_it_diverge_has_no_time(convex):
+    # With tau = 1 the steps are stable up to 1/L.  The start has next to nothing in the steep direction.
+    curvatures, minimiser = np.array([1.0, 0.05]), np.array([1e-4, 1.0])
+    constants = {"L": 1.0, "mu": 0.05, "x_star": minimiser, "f_star": 0.0}
+    problem = vr.make_problem(
+        "flat_start",
+        1,
+        2,
+        lambda x: float(curvatures @ (x - minimiser) ** 2 / 2),
+        grad=lambda i, x: curvatures * (x - minimiser),
+        constants=constants,
+    )
+    FAMILIES.pop("flat_start")
+    task = Task(problem, convex=convex, target=0.05)
+    runner = Runner(get_method("delayed_sgd"), task.measure, "last", options={"engine": "numpy"})
+    settings, eps = {"tau": 1}, runner.eps(task)
+    assert runner.arrival(task, settings, 1.09, eps, 100, fresh=False).steps < 30
+    assert runner.arrival(task, settings, 1.09, eps, 100, fresh=True).diverged
+    assert runner.arrival(task, settings, 0.99, eps, 100, fresh=True).steps < 35
+    found = searched(runner, task, settings, eps, Start(1.09, 30, is_close=True), 1000)
+    assert found.gamma > 1
+    assert 0.9 < confirmed(runner, task, settings, eps, found).gamma <= 1
+
+
+@pytest.mark.slow
+def test_a_slow_run_is_not_taken_for_one_that_diverges():
+    task = Task(get_problem("quadratic(L=1, mu=0.1)"), convex=True, target=0.01)
+    runner = Runner(get_method("gd"), "distance", "last", options={"engine": "numpy"})
+    assert not runner.diverges_later(task, {}, 1e-4, runner.eps(task), 200_000)
 
 
 def test_tuning_takes_no_step_at_which_the_workers_drift_apart():

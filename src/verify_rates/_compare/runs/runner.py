@@ -28,6 +28,7 @@ from verify_rates._compare.question.plan import CONSTANT
 from verify_rates._compare.question.settings import SHARE, Choice, Settings, batches_of, hyper_of
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
+from verify_rates._compare.runs.growth import has_left, is_rising
 from verify_rates._compare.words import percent
 from verify_rates._work.kept import Kept
 from verify_rates._work.shared import shared_out
@@ -57,6 +58,8 @@ FEWEST_SEEDS = 3  # of a run that measures
 FEW_STEPS = 200  # they are not worth a compilation
 SHOWS_DRIFT = 200  # the fewest steps of a run with gossip
 SLOW_DRIFT = 3000  # steps that show a drift of a quarter of a percent in each
+LOOKS_AHEAD = (375, 750, 1500, SLOW_DRIFT)  # lengths of a run that looks for a late divergence; few, so it is shared
+FAR_AHEAD = 20  # it takes the first length that is so many times the steps to the accuracy
 DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
 FRESH = 10**6  # is added to the seed for runs that confirm a finding
 PROBE = 1e-6  # a step size over which the gradient does not change, times L
@@ -238,24 +241,42 @@ class Runner:
             finer = self.curve(task, shorter, eps, self.record(task, shorter))
             if finer.needed() < math.inf:
                 run, curve = shorter, finer
-        is_short = run.steps < SLOW_DRIFT
-        if fresh and is_short and curve.needed() < math.inf and self.drifts_later(task, settings, gamma):
+        needed = curve.needed()
+        is_short = needed < math.inf and curve.steps[-1] < self._far_ahead(settings, needed)
+        if fresh and is_short and self.diverges_later(task, settings, gamma, eps, needed):
             curve = curve.as_diverged()
         drawn = []
         if fresh and curve.needed() < math.inf:
             drawn = self.kept.get(["draws", self._key_of_run(task, run), curve.eps, eps], curve.drawn_again)
         return Arrival(curve.needed(), curve.level, curve.diverged, drawn, run, curve.crossing())
 
-    def drifts_later(self, task: Task, settings: Settings, gamma: float) -> bool:
-        """Whether gossiping workers drift apart in a long run.  Their mean may well pass the accuracy before.
+    def diverges_later(self, task: Task, settings: Settings, gamma: float, eps: float, needed: float) -> bool:
+        """Whether one seed diverges long after the ``needed`` steps.  An unstable run may well pass the accuracy first.
 
+        Without convexity, the gradient may rise again as a run leaves a plateau, so it must end far above its start.
         A race to a loss is not tried so, since it often trains a costly model.
         """
-        if "topology" not in self.options or task.is_training:
+        lengths = sorted({self._far_ahead(settings, needed), self._far_ahead(settings, math.inf)})
+        judges_error = self.take == "last" and STAYS * needed <= lengths[0]
+        if task.is_training or not (judges_error or "topology" in self.options):
             return False
-        every = self.period(settings) * math.ceil(SLOW_DRIFT / RECORDS[False] / self.period(settings))
-        record = self.record(task, Run(Choice(settings), gamma, every * RECORDS[False], every, 1, self.seed))
-        return record.drifts or not np.isfinite(record.values).all()
+        for steps in lengths:
+            record = self.record(task, Run(Choice(settings), gamma, steps, steps // RECORDS[False], 1, self.seed))
+            (errors,) = record.values
+            if record.drifts or not np.isfinite(errors).all():
+                return True
+            if judges_error and has_left(errors, eps if task.convex else errors[0]):
+                return True
+            if not is_rising(errors):
+                break
+        return False
+
+    def _far_ahead(self, settings: Settings, needed: float) -> int:
+        """The length of that run, with whole rounds between its records."""
+        wanted = SLOW_DRIFT if "topology" in self.options else min(FAR_AHEAD * needed, SLOW_DRIFT)
+        steps = min(length for length in LOOKS_AHEAD if length >= wanted)
+        least = RECORDS[False] * self.period(settings)
+        return least * math.ceil(steps / least)
 
     def record(self, task: Task, run: Run) -> Record:
         """What the run has measured.  It is kept."""

@@ -32,6 +32,7 @@ LEAST_PATIENCE = {True: 80_000, False: 20_000}  # steps before stalled runs are 
 UNMOVED = 0.5  # share of the first error; a run above it says nothing about the best step size
 SHORT_RUN = 500  # steps; a longer run is too noisy and too costly for the fine strides
 FINE_STRIDES = (1 / 4, 1 / 8)  # of the binary logarithm of the step size
+RETREATS = (0, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4)  # halvings of a step size that diverges late; each is twice the last
 LUCKY = 1.25  # if fresh seeds need this many times the steps of the search, shorter step sizes are measured too
 GENTLER = (2, 4, 8, 16)  # if none of these arrives, the step size shrinks and the run grows by these factors
 PATIENCE = 3  # times the expected steps that fresh seeds get
@@ -102,11 +103,10 @@ def confirmed(runner: Runner, task: Task, settings: Settings, eps: float, found:
     has_arrived = found.ending is Ending.REACHED
     if has_arrived and (found.arrival.steps <= SHORT_RUN or not runner.is_random(task, settings)):
         found = _refined(runner, task, settings, eps, found)
-    if not found.arrival.diverged:
-        found = found._replace(gamma=_without_drift(runner, task, settings, found.gamma))
+    shortened = 1.0 if found.arrival.diverged else 2 ** _halvings_to_stable(runner, task, settings, eps, found)
     if not has_arrived:
-        return found
-    return at_or_below(runner, task, settings, eps, found.gamma, found.arrival.steps)
+        return found._replace(gamma=found.gamma / shortened)
+    return at_or_below(runner, task, settings, eps, found.gamma / shortened, shortened * found.arrival.steps)
 
 
 def measured(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float) -> Tuned:
@@ -140,12 +140,22 @@ def _refined(runner: Runner, task: Task, settings: Settings, eps: float, found: 
     return found._replace(gamma=found.gamma * 2**place, arrival=climb.runs[place])
 
 
-def _without_drift(runner: Runner, task: Task, settings: Settings, gamma: float) -> float:
-    """Just above the longest stable step size, workers drift apart too slowly for a short run to show it."""
-    for shorter in (gamma * 2**-stride for stride in (0, *reversed(FINE_STRIDES))):
-        if not runner.drifts_later(task, settings, shorter):
-            return shorter
-    return gamma
+def _halvings_to_stable(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> float:
+    """How far the longest stable step size lies below the one found; 0 if none is near.
+
+    A search has short runs, and these may reach the accuracy before they diverge.
+    """
+
+    def is_stable(halvings: float) -> bool:
+        factor = 2**halvings
+        return not runner.diverges_later(task, settings, found.gamma / factor, eps, factor * found.arrival.steps)
+
+    stable = next(filter(is_stable, RETREATS), 0.0)
+    unstable = stable / 2
+    while stable - unstable > min(FINE_STRIDES):
+        middle = (stable + unstable) / 2
+        stable, unstable = (middle, unstable) if is_stable(middle) else (stable, middle)
+    return stable
 
 
 def _has_stalled(levels: list[float]) -> bool:
