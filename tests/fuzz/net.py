@@ -88,7 +88,7 @@ def cpu_limit(seconds):
         raise TooSlow
 
     earlier = signal.signal(signal.SIGPROF, stop)
-    signal.setitimer(signal.ITIMER_PROF, seconds)
+    signal.setitimer(signal.ITIMER_PROF, seconds, 1.0)  # it repeats, since garbage collection can drop an exception
     try:
         yield
     finally:

@@ -135,7 +135,7 @@ def stop(*_):
 def timed(question):
     """The answer and its CPU seconds.  The answer is empty if there is none."""
     began = time.process_time()
-    signal.setitimer(signal.ITIMER_PROF, TIME_LIMIT)
+    signal.setitimer(signal.ITIMER_PROF, TIME_LIMIT, 1.0)  # it repeats, since garbage collection can drop an exception
     try:
         answer = ask(**question)
     except (Exception, TooSlow) as error:

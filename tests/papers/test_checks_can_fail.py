@@ -10,6 +10,7 @@ import re
 import signal
 import sys
 import time
+from contextlib import suppress
 from unittest import mock
 
 import pytest
@@ -33,6 +34,7 @@ CHECKED = [i for i, c in claims().items() if c.check and c.expect == "holds" and
 QUICK = ["zen.10", "zen.5", "decoupled_diloco.3.repaired", "saef.5", "co2.8"]
 # A changed loop may be endless.  It is given up after some CPU seconds, plus a multiple of the unchanged check's time.
 GRACE, SLOWER = 3, 5
+AGAIN = 0.5  # the alarm repeats, since Python drops an exception that is raised during a garbage collection
 SWAPPED = {
     ast.Add: ast.Sub,
     ast.Sub: ast.Add,
@@ -115,7 +117,7 @@ def refuted(claim, seconds=HUNG):
         raise TimeoutError
 
     usual = signal.signal(signal.SIGVTALRM, give_up)
-    signal.setitimer(signal.ITIMER_VIRTUAL, seconds)
+    signal.setitimer(signal.ITIMER_VIRTUAL, seconds, AGAIN)
     try:
         return any(outcome(check_formula(claim, point)) is Verdict.REFUTED for point in claim.grid[::-1][:12])
     except Exception:  # a crash is no refutation
@@ -172,3 +174,18 @@ def repeats_its_formula(n):
 
 def test_a_check_that_repeats_its_formula_is_found_out():
     assert not can_fail(Claim("a.1", "A.", check=repeats_its_formula, grid=product(n=3), source="derived"))
+
+
+def misses_the_first_alarm(n):
+    end = time.process_time() + 10
+    with suppress(TimeoutError):
+        while time.process_time() < end:
+            sum(range(10_000))
+    while time.process_time() < end:
+        sum(range(10_000))
+    return Found.count(1, 1)
+
+
+def test_a_loop_is_given_up_even_if_the_first_alarm_is_lost():
+    claim = Claim("a.2", "A.", check=misses_the_first_alarm, grid=product(n=3), source="derived")
+    assert not refuted(claim, seconds=0.1)
