@@ -103,7 +103,13 @@ def test_faults_of_edges_are_named(saved, text, says):
 
 
 @pytest.mark.parametrize(
-    "topology", [nx.cycle_graph(4), get_topology("ring", 4).W, FILES / "edges.txt", str(FILES / "edges.txt")]
+    "topology",
+    [
+        nx.cycle_graph(4),
+        get_topology("ring", 4).W,
+        FILES / "edges.txt",
+        pytest.param(str(FILES / "edges.txt"), id="name_of_a_file"),
+    ],
 )
 def test_a_run_takes_graphs_matrices_and_files(topology):
     def run(graph):
