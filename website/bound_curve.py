@@ -145,7 +145,14 @@ def _how_far(task: BoundTask, curve: BoundCurve) -> Iterator[str]:
         yield f"The bound says nothing on this task: it never falls below the first error, {first:.3g}."
         return
     step = _rounds_to(task, first) * task.period
+    when = step_in_words(step)
     if step > curve.steps[-1]:
-        yield f"The bound says nothing in this range: it stays above the first error, {first:.3g}, until step {step:,}."
+        yield f"The bound says nothing in this range: it stays above the first error, {first:.3g}, until {when}."
     else:
-        yield f"The bound falls below the first error, {first:.3g}, at step {step:,}."
+        yield f"The bound falls below the first error, {first:.3g}, at {when}."
+
+
+def step_in_words(step: int) -> str:
+    """With three digits, since the last digits of a solver's bound depend on the processor."""
+    rounded = round(step, 3 - len(str(step)))
+    return f"step {step}" if step < 1000 else f"about step {rounded:,}"

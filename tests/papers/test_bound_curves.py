@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
-from bound_curve import POINTS, SEEDS, bound_curve, curve_of
+from bound_curve import POINTS, SEEDS, bound_curve, curve_of, step_in_words
 from bound_task import CONSTANTS, bound_task
 from scipy import stats
 
@@ -246,3 +246,9 @@ def test_a_bound_above_the_first_error_is_said_to_say_nothing():
     task = task_of("dpsgd")
     assert "says nothing in this range" in curve_of(task, 5).sentences
     assert "says nothing on this task" in curve_of(replace(task, formula=lambda k, start: 100), 5).sentences
+
+
+def test_a_late_step_is_printed_with_three_digits():
+    assert step_in_words(4_546_420) == step_in_words(4_546_425) == "about step 4,550,000"
+    assert step_in_words(1000) == "about step 1,000"
+    assert step_in_words(752) == "step 752"
