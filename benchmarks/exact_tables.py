@@ -139,7 +139,10 @@ def curves(table: list[dict[str, str]]) -> Curves:
     for panel in PANELS:
         for row in table:
             if row["method"] == panel.method and row[panel.x] and row[panel.y]:
-                made[panel.method].setdefault(row[panel.curve], []).append([float(row[panel.x]), float(row[panel.y])])
+                y = float(row[panel.y])
+                if panel.y == PACE:  # near a factor of 1, the solver's margin moves the fourth digit of the steps
+                    y = float(f"{y:.3g}")
+                made[panel.method].setdefault(row[panel.curve], []).append([float(row[panel.x]), y])
     return made
 
 
