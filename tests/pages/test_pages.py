@@ -16,6 +16,7 @@ from verify_rates._pages import write as pages
 from verify_rates._pages.compare import difference, text_difference
 from verify_rates._pages.curves import CURVES
 from verify_rates._pages.data import data_of
+from verify_rates._pages.evidence import closeness
 from verify_rates._pages.text import context, paper_page, repair
 from verify_rates._pages.words import prose
 from verify_rates.checks._base.verdicts import RTOL_RUN, Check, Verdict
@@ -232,6 +233,28 @@ def test_files_that_are_missing_or_broken_are_told(made, tmp_path):
     (tmp_path / "gtopk.png").touch()
     (tmp_path / "gtopk.json").write_text("{")
     assert "gtopk.json cannot be read" in pages.write_pages(tmp_path, only="gtopk", check=True, jobs=1)[0].difference
+
+
+def shown(measured, bound, kind="formula"):
+    """The cell of the table and the figure's data, for a claim with one check."""
+    claim = claims()["ab_training.4"]
+    result = Result(claim, Verdict.CONSISTENT, [Check(kind, {}, bound, measured, measured)], "")
+    return closeness(result), data_of([claim], {claim.id: result})["claims"][claim.id]["checks"][0]
+
+
+def test_a_page_has_no_digits_of_a_residual():
+    assert shown(4.2e-14, 1e-9) == shown(1.6e-13, 1e-9)
+    assert shown(4.2e-14, 1e-9)[0].startswith("below 0.1")
+
+
+@pytest.mark.parametrize(
+    ("measured", "bound", "kind"),
+    [(5e-10, 1e-9, "formula"), (2e-9, 1e-9, "formula"), (1e-3, 1.0, "formula"), (1e-12, 1e-9, "runs")],
+)
+def test_a_page_has_the_digits_of_any_other_value(measured, bound, kind):
+    cell, point = shown(measured, bound, kind)
+    assert point["measured"] == measured
+    assert float(cell) == point["ratio"] == pytest.approx(measured / bound)
 
 
 def test_texts_differ_by_more_than_the_last_digit_shown():

@@ -10,6 +10,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates._pages.curves import CURVES, Curve
+from verify_rates._pages.evidence import is_residual
 from verify_rates._pages.words import number, prose
 from verify_rates._support.later import later
 from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
@@ -66,6 +67,8 @@ def _point(c: Check) -> Data:
     by = "worst case" if "worst case" in c.kind else by
     counted = re.match(r"\d+ of (\d+) cases", c.message)
     numbers = {"measured": _short(c.lower), "bound": _short(c.bound), "ratio": _short(ratio)}
+    if is_residual(c):
+        numbers |= {"measured": None, "ratio": None}
     return {
         "by": by,
         **numbers,

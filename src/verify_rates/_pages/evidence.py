@@ -17,6 +17,10 @@ from verify_rates.theory._letters.table import LETTERS
 from verify_rates.theory.claims import Setting
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL
 
+OWN_CHECKS = ("identity", "formula", "property", "table")  # the kinds of claims that bring their own check
+TOLERANCE = 1e-4  # such a check uses so small a bound to allow for rounding or for a solver
+FAR_BELOW = 0.1  # of such a tolerance
+
 _CONVEX = Setting("smooth_convex").functions
 _FUNCTIONS = {
     "smooth_strongly_convex": "every worker's function is L-smooth and μ-strongly convex (μ = 0: convex)",
@@ -86,12 +90,22 @@ def basis(result: Result) -> str:
     return ", ".join(told)
 
 
+def is_residual(check: Check) -> bool:
+    """Whether a check stays far below a tolerance.  Its digits then depend on the processor, so no page has them."""
+    if check.kind not in OWN_CHECKS or check.relation != "<=" or check.bound == IDENTITY_RTOL:
+        return False
+    bound = check.bound or 0.0
+    return bound <= TOLERANCE and abs(check.lower) < FAR_BELOW * bound
+
+
 def closeness(result: Result) -> str:
     """The largest ratio of measured value to bound.  For an identity, whether both sides are equal."""
     used = [c for c in result.checks if c.state is State.OK and c.bound]
     if not used or result.verdict is Verdict.NOT_CHECKABLE:
         return ""
     if result.claim.kind != "identity":
+        if all(map(is_residual, used)):
+            return f"below {FAR_BELOW} (the bound is a tolerance)"
         return f"{number(result.tightness)}{' (said to be exact)' if result.claim.tight else ''}"
     if result.verdict is Verdict.REFUTED:
         return "not equal"
