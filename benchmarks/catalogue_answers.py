@@ -14,7 +14,7 @@ from pathlib import Path
 import numpy as np
 
 import verify_rates as vr
-from verify_rates._browse.readings import _small, _words
+from verify_rates._browse.applicability import _small, _words
 from verify_rates.solvers._sums import usual_sum
 from verify_rates.solvers.method import methods
 

@@ -28,11 +28,11 @@ from verify_rates._compare.question.entries import Entry
 from verify_rates._compare.question.messages import CONTRACTIVE, UNBIASED, Messages
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.theory.bound_tester import BoundTester
-from verify_rates._compare.theory.hard import HARD_TARGETS, make_hard_task
+from verify_rates._compare.theory.hard_tasks import HARD_TARGETS, make_hard_task
 from verify_rates._compare.theory.promises import run_at_promised_step
-from verify_rates._guaranteed.laws import OF_VARIANTS
+from verify_rates._guarantees.laws import OF_VARIANTS
 from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
-from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
 from verify_rates.theory.claims import papers
 
 ROOT = Path(__file__).resolve().parents[1]

@@ -52,7 +52,7 @@ def _row(method: str, found: Any, setting: str, **parameters: Any) -> dict[str, 
 
 def rows(wanted: str = "") -> Iterator[dict[str, Any]]:
     """All rows, or those of one method."""
-    from verify_rates.theory._choose.tune import tune
+    from verify_rates.theory._planning.tune import tune
 
     contracting, convex = f"mu={MU}", "mu=0; ||x0-x*||<=1; f(xN)-f*"
     if wanted in ("", "dd_ef_sgd"):

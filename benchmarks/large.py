@@ -27,7 +27,7 @@ from scipy import sparse
 
 import verify_rates as vr
 from verify_rates.problems import get_problem
-from verify_rates.problems._tasks import default_tasks
+from verify_rates.problems._default_tasks import default_tasks
 from verify_rates.solvers._engine.run import simulate
 
 FEATURES, ENTRIES, OWN, BATCH, STEPS = 100_000, 20, 1000, 32, 10

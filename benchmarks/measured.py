@@ -106,8 +106,8 @@ def worker(rank: int, port: int, rounds: int, device: float, folder: Path) -> No
 
 
 def report(folder: Path) -> None:
-    from verify_rates.theory._inputs.measured import fit
-    from verify_rates.theory._inputs.profiles import read_profile
+    from verify_rates.theory._measurements.link_fit import fit
+    from verify_rates.theory._measurements.profiles import read_profile
     from verify_rates.theory._timeline import timeline
     from verify_rates.theory._timeline.stragglers import stragglers
 

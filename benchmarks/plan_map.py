@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from verify_rates.problems import get_problem
-from verify_rates.theory._choose.decision import GRID, QUADRATIC, Task
-from verify_rates.theory._choose.pace import Network
-from verify_rates.theory._choose.rows import Compression, Row, built_in
+from verify_rates.theory._planning.decision import GRID, QUADRATIC, Task
+from verify_rates.theory._planning.rows import Compression, Row, built_in
+from verify_rates.theory._planning.step_times import Network
 
 PAGE = Path(__file__).parents[1] / "docs" / "findings" / "outer.md"
 WORKERS = 16

@@ -14,7 +14,7 @@ from page import write_section
 
 import verify_rates as vr
 from verify_rates._arguments import userfile
-from verify_rates.problems._tasks import WORKERS, default_tasks
+from verify_rates.problems._default_tasks import WORKERS, default_tasks
 
 METHODS = ("delayed_sgd", "local_momentum", "gradient_tracking", "choco_sgd", "sparse_local_sgd")
 ON_NETWORK = ("gd", "ef_sgd", "local_sgd")

@@ -13,7 +13,7 @@ import sys
 from fnmatch import fnmatch
 from pathlib import Path
 
-from verify_rates.checks._theorems import (
+from verify_rates.checks._tightness_table import (
     STORED,
     Entry,
     bound_cells,
@@ -24,7 +24,7 @@ from verify_rates.checks._theorems import (
     step_cells,
     stored,
 )
-from verify_rates.theory._theorems.rows import FAMILIES, RATE, ROWS
+from verify_rates.theory._tightness.rows import FAMILIES, RATE, ROWS
 from verify_rates.theory.claims import claims
 
 PAGE = Path(__file__).resolve().parents[1] / "docs" / "findings" / "theorems.md"

@@ -12,8 +12,8 @@ import numpy as np
 from page import write_section
 
 import verify_rates as vr
-from verify_rates.problems._accumulated import accumulated
-from verify_rates.problems._tasks import TARGETS, default_tasks
+from verify_rates.problems._default_tasks import TARGETS, default_tasks
+from verify_rates.problems._gradient_accumulation import accumulated
 from verify_rates.solvers._engine.run import simulate
 
 POWERS = [2**power for power in range(10)]

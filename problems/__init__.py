@@ -8,7 +8,7 @@ import inspect
 import pkgutil
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest
 from verify_rates.problems import families
 

@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 
 with later():
     from scipy.sparse import diags_array

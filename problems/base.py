@@ -19,7 +19,7 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import require_memory
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, real

@@ -16,15 +16,15 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import Plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import Plain
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.problems._known import unknown
-from verify_rates.problems._slopes import measure_slope
+from verify_rates.problems._finite_differences import measure_slope
+from verify_rates.problems._known_constants import unknown
 from verify_rates.problems.local import on_ball
-from verify_rates.solvers._own import repeats, shown
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._user_errors import repeats, shown
 from verify_rates.solvers._worker_weights import weighted_mean, weights_of
 from verify_rates.solvers.oracle import Constants, Oracle
 

@@ -13,16 +13,16 @@ from typing import Any, ClassVar, NamedTuple
 import numpy as np
 from numpy.typing import ArrayLike
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, nearest, real
 from verify_rates.problems import problems
-from verify_rates.problems._known import NOTHING_KNOWN
+from verify_rates.problems._known_constants import NOTHING_KNOWN
 from verify_rates.problems.base import _LATER_NAMES, ADDITIVE, FAMILIES, Problem, filled, host, number
 from verify_rates.problems.checks import _is_single, check_constants
 from verify_rates.solvers._engine.arrays import to_host
-from verify_rates.solvers._own import called, vectors
 from verify_rates.solvers._tensors import Shapes, read_shapes
-from verify_rates.solvers._traced.outside import fingerprint
+from verify_rates.solvers._tracing.side_effects import fingerprint
+from verify_rates.solvers._user_errors import called, vectors
 from verify_rates.solvers._worker_weights import Weights, read_weights, weighted_mean
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import home

@@ -5,10 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import cast
 
-from verify_rates.solvers._kinds import every_word
 from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tensors import TENSOR_WORDS, Shapes
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.compressors import get_compressor, low_rank
 from verify_rates.solvers.compressors._by_tensor import InFactors, InTiles
 from verify_rates.solvers.compressors._two_way import TwoWay, two_way

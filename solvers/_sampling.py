@@ -11,15 +11,15 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.solvers._traced.graph import Graph, Hyper, Path, State
+from verify_rates.solvers._tracing.graph import Graph, Hyper, Path, State
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind, V, World
 
 with later():
-    from verify_rates.solvers import _kinds as kinds
-    from verify_rates.solvers._traced.clock import clock_of
+    from verify_rates.solvers import _step_inspection as kinds
+    from verify_rates.solvers._tracing.time_dependence import clock_of
 
 SAMPLING_WORDS = frozenset({"sample", "each"})
 # These read all workers.

@@ -11,17 +11,17 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers._data_paths import paths_in
 from verify_rates.solvers._specs import split_spec
-from verify_rates.solvers._traced.graph import Path
+from verify_rates.solvers._tracing.graph import Path
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind
 
 with later():
-    from verify_rates.solvers._inferred import sample_hypers
-    from verify_rates.solvers._kinds import words_in
+    from verify_rates.solvers._start_and_rounds import sample_hypers
+    from verify_rates.solvers._step_inspection import words_in
 
 EXAMPLE = "f: smooth_strongly_convex(L=1, mu=0.1) + h: convex"
 SMOOTH_CONVEX = "smooth_convex"  # short for smooth_strongly_convex(mu=0)

@@ -19,9 +19,9 @@ from typing import NamedTuple, get_type_hints
 import numpy as np
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._inferred import AT_REST, _AtMinimiser
 from verify_rates.solvers._sampling import _paths, samples_means, with_sampled_means
-from verify_rates.solvers._traced.graph import Hyper, Path, State, interpret
+from verify_rates.solvers._start_and_rounds import AT_REST, _AtMinimiser
+from verify_rates.solvers._tracing.graph import Hyper, Path, State, interpret
 from verify_rates.solvers.method import Method, _is_built_in, at
 from verify_rates.solvers.words import Kind, Shared, World
 

@@ -8,8 +8,8 @@ from typing import Any
 from verify_rates.errors import UsageError, found
 from verify_rates.solvers._losses import LOSSES
 from verify_rates.solvers._operators.measures import measure_of, size_of
-from verify_rates.solvers._traced.measure import TracedMeasure
-from verify_rates.solvers._traced.program import is_ours
+from verify_rates.solvers._tracing.measure import TracedMeasure
+from verify_rates.solvers._tracing.program import is_ours
 from verify_rates.solvers.words import consensus, gap, grad, mean, optimum, spread, sqnorm
 
 

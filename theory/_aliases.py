@@ -13,8 +13,8 @@ from typing import get_type_hints
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import REGISTRY, Method, _BuiltIn
-from verify_rates.theory._letters.meanings import LETTERS
-from verify_rates.theory._letters.own import NAME, OF_METHOD, Texts
+from verify_rates.theory._notation.meanings import LETTERS
+from verify_rates.theory._notation.paper_notation import NAME, OF_METHOD, Texts
 
 STEP_SIZE, ROUND = "gamma", "H"
 LIKE_A_STEP_SIZE = re.compile(r"lr|step|learning|^(eta|gamma|alpha|h$)", re.IGNORECASE)

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from verify_rates._support.ignored import warn_of_ignored
+from verify_rates._support.ignored_warning import warn_of_ignored
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers._specs import comma_parts
 from verify_rates.solvers._sums import Written, terms_of

@@ -13,15 +13,14 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.views import Typeset
 from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._sums import SMOOTH_CONVEX, Written, is_sum, objective_of
-from verify_rates.theory._assumed import WEIGHT_LETTERS, Assumption, keywords_of, require_assumptions, with_aliases
-from verify_rates.theory._letters.meanings import LETTERS
-from verify_rates.theory._letters.own import (
+from verify_rates.theory._notation.meanings import LETTERS
+from verify_rates.theory._notation.paper_notation import (
     OwnLetters,
     Texts,
     own_constants,
@@ -30,14 +29,14 @@ from verify_rates.theory._letters.own import (
     translated,
     with_our_keys,
 )
-from verify_rates.theory._letters.printed import (
+from verify_rates.theory._notation.printed_theorem import (
     Printed,
     conditions_by_name,
     has_marks,
     name_of_the_accuracy,
     with_the_accuracy,
 )
-from verify_rates.theory._letters.workers import (
+from verify_rates.theory._notation.worker_constants import (
     DEFINED,
     Calls,
     factors_in,
@@ -46,8 +45,15 @@ from verify_rates.theory._letters.workers import (
     of_kind,
     worker_letters,
 )
-from verify_rates.theory._letters.workers import (
+from verify_rates.theory._notation.worker_constants import (
     KINDS as KINDS_OF_WORKERS,
+)
+from verify_rates.theory._paper_assumptions import (
+    WEIGHT_LETTERS,
+    Assumption,
+    keywords_of,
+    require_assumptions,
+    with_aliases,
 )
 from verify_rates.theory._sums import _warn_of_dropped_constants, classes_of, letters_in_sum
 from verify_rates.theory._symbolic.assumptions.classes import class_names
@@ -257,7 +263,7 @@ class Claim(Typeset):
     relation : how the largest value over the class compares with the bound: "<=", ">=" or "==".
         With "<=" no run exceeds the bound.
         With ">=" and "==" some instance reaches the bound, so a run below it shows nothing.
-    bound : text of an expression in the standard symbols (``theory._letters.symbols``); ``N`` is the number of steps.
+    bound : text of an expression in the standard symbols (``theory._notation.symbols``); ``N`` is the number of steps.
         ``O(...)`` and C, C1 to C4 are unknown constants; the check then says how large they must be.
         ``Õ(...)``, or ``Otilde(...)``, also hides logarithms.
         A constant of each worker stands in a call such as ``mean(L_i)``, ``Max(zeta_i)`` or ``sum(w_i*sigma_i**2)``.

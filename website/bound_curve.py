@@ -11,7 +11,7 @@ import numpy as np
 from bound_task import BoundTask, bound_task
 from scipy.special import stdtrit
 
-from verify_rates._pages.experiment.stored import BoundCurve
+from verify_rates._pages.experiment.stored_results import BoundCurve
 from verify_rates.problems.families.quadratic import Quadratic
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.topologies import get_topology

@@ -16,7 +16,7 @@ import numpy as np
 from bound_variants import VARIANTS, Measure, Variant
 from scipy.optimize import brentq
 
-from verify_rates._guaranteed.assumptions import _down
+from verify_rates._guarantees.assumptions import _down
 from verify_rates.errors import Unsupported
 from verify_rates.problems.families.quadratic import Quadratic
 from verify_rates.problems.families.scalar import OneMinusCos
@@ -27,11 +27,11 @@ from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate import rate
 from verify_rates.theory._lyapunov.stored import stored_theorem
-from verify_rates.theory._seconds.claimed import law_of_claim
-from verify_rates.theory._seconds.law import MOST_ROUNDS, Law
-from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory._time_complexity.claim_law import law_of_claim
+from verify_rates.theory._time_complexity.law import MOST_ROUNDS, Law
+from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
 from verify_rates.theory.claims import Bounded, Optimiser, claims
-from verify_rates.theory.protocols._restated import share_distance
+from verify_rates.theory.protocols._restated_steps import share_distance
 
 WORKERS, DIMENSION = 4, 10  # where neither the bound nor the paper gives them
 CONSTANTS = {"L": 1.0, "sigma2": 1.0, "zeta2_sup": 1.0}  # at which a bound for all parameters is drawn

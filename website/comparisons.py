@@ -17,7 +17,7 @@ from verify_rates._pages.experiment.bounds import on_hard_functions
 from verify_rates._pages.experiment.calls import calls_of
 from verify_rates._pages.experiment.figure import draw_experiment
 from verify_rates._pages.experiment.section import section
-from verify_rates._pages.experiment.stored import CURVE, Stored
+from verify_rates._pages.experiment.stored_results import CURVE, Stored
 from verify_rates.theory._experiment import Asked
 
 

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 import verify_rates as vr
-from verify_rates.theory._formulas.work import TOO_SLOW
+from verify_rates.theory._closed_forms.work_budget import TOO_SLOW
 from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
 from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, Monomial, factor, in_latex
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem

@@ -20,8 +20,8 @@ import numpy as np
 from PIL import Image
 
 import verify_rates as vr
-from verify_rates._guaranteed.curves import Guarantee
-from verify_rates.solvers._traced.latex import parameter_symbol
+from verify_rates._guarantees.curves import Guarantee
+from verify_rates.solvers._tracing.latex import parameter_symbol
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
 from verify_rates.theory._symbolic.assumptions.sentences import listed

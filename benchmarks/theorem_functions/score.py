@@ -17,7 +17,7 @@ from pathlib import Path
 
 import verify_rates as vr
 from verify_rates._arguments.userfile import load
-from verify_rates.checks._programs.theorem import collect_theorems
+from verify_rates.checks._theorem_functions.theorem import collect_theorems
 
 
 def check_function(file: Path, name: str, options: argparse.Namespace) -> dict[str, str]:

@@ -8,12 +8,12 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.problems._data.account import Account, listed, of_clients
 from verify_rates.problems._data.categories import Words
 from verify_rates.problems._data.formats import as_labels, as_numbers, is_table
 from verify_rates.problems._data.tables import Samples
+from verify_rates.problems._data.usage_report import Account, listed, of_clients
 from verify_rates.solvers._data_paths import natural_order
 
 with later():

@@ -15,21 +15,21 @@ from typing import Any, NamedTuple, cast
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.textfiles import Text, decode, plain_text
 from verify_rates.errors import UsageError, found, nearest
-from verify_rates.problems._data.account import MOST_NAMED, Account, account_of
 from verify_rates.problems._data.categories import categories_of
 from verify_rates.problems._data.clients import alike, by_client, joined, lone, numbered_clients, of_pair
 from verify_rates.problems._data.features import of_raw_columns, standardised, with_ones
+from verify_rates.problems._data.file_cache import Remembered
 from verify_rates.problems._data.files import PACKED as PACKED
 from verify_rates.problems._data.files import text_bytes, unpacked
 from verify_rates.problems._data.folders import account_of_files, partition_of
 from verify_rates.problems._data.formats import Chosen, binary_samples, is_json, is_table, leaf_users, of_table
 from verify_rates.problems._data.libsvm import libsvm_samples
-from verify_rates.problems._data.remembered import Remembered
 from verify_rates.problems._data.table_columns import Column, Columns, each_of
 from verify_rates.problems._data.tables import Samples, samples_in, separator_of
+from verify_rates.problems._data.usage_report import MOST_NAMED, Account, account_of
 from verify_rates.problems.base import truth
 from verify_rates.solvers._data_paths import files_in, without_options
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 import numpy as np
 
-from verify_rates._support.later import later
-from verify_rates.problems._data.account import listed
+from verify_rates._support.lazy_imports import later
+from verify_rates.problems._data.usage_report import listed
 
 with later():
     from scipy import sparse

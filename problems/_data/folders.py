@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from urllib.parse import unquote
 
-from verify_rates.problems._data.account import Account, account_of, listed
+from verify_rates.problems._data.usage_report import Account, account_of, listed
 from verify_rates.solvers._data_paths import HELD_OUT, entries_in, is_no_data
 
 _NO_VALUE = "__HIVE_DEFAULT_PARTITION__"

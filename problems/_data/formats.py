@@ -17,11 +17,10 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import require_memory
 from verify_rates._support.textfiles import decode
 from verify_rates.errors import UsageError, found
-from verify_rates.problems._data.account import DROPPED, Account, account_of
 from verify_rates.problems._data.categories import Words, has_words, is_category
 from verify_rates.problems._data.files import NO_PICKLES, ZIP
 from verify_rates.problems._data.table_columns import (
@@ -34,6 +33,7 @@ from verify_rates.problems._data.table_columns import (
     roles_of,
 )
 from verify_rates.problems._data.tables import Samples
+from verify_rates.problems._data.usage_report import DROPPED, Account, account_of
 from verify_rates.solvers._data_paths import natural_order
 from verify_rates.solvers._specs import option
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
-from verify_rates.problems._data.account import account_of
 from verify_rates.problems._data.tables import Samples
+from verify_rates.problems._data.usage_report import account_of
 
 with later():
     from scipy import sparse

@@ -10,8 +10,8 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import UsageError, found
-from verify_rates.problems._data.account import DROPPED, Account, account_of
 from verify_rates.problems._data.features import looks_like_an_id
+from verify_rates.problems._data.usage_report import DROPPED, Account, account_of
 
 Column = str | int | None  # its name, its number from 1, "first" or "last"; None looks for a usual name
 Columns = Column | Sequence[str | int]  # several may also be written as "a|b"

@@ -13,7 +13,6 @@ import numpy as np
 
 from verify_rates._support.textfiles import Row, Text
 from verify_rates.errors import UsageError
-from verify_rates.problems._data.account import Account, account_of_lines
 from verify_rates.problems._data.categories import Words, has_words, is_category
 from verify_rates.problems._data.table_columns import (
     LABEL_NAMES,
@@ -24,6 +23,7 @@ from verify_rates.problems._data.table_columns import (
     each_of,
     roles_of,
 )
+from verify_rates.problems._data.usage_report import Account, account_of_lines
 
 _TITLE_ROWS = 50  # the header must be within this many rows
 _SEPARATORS = ("\t", ";", ",")

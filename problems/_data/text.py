@@ -14,13 +14,13 @@ from pathlib import Path
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import require_memory
 from verify_rates._support.textfiles import decode
 from verify_rates.errors import UsageError
-from verify_rates.problems._data.account import Account
 from verify_rates.problems._data.files import text_bytes, unpacked
 from verify_rates.problems._data.formats import is_json, leaf_users
+from verify_rates.problems._data.usage_report import Account
 
 with later():
     from pydoc_data import topics

@@ -8,8 +8,8 @@ import numpy as np
 
 from verify_rates.errors import Unsupported
 from verify_rates.problems._kernels.gradients import _add_noise
-from verify_rates.solvers._kernels.own_kernels import compiled, fixed
 from verify_rates.solvers._kernels.signatures import GRAD, VALUE
+from verify_rates.solvers._kernels.user_kernels import compiled, fixed
 
 
 def gradient_kernel(problem: Any) -> Any:

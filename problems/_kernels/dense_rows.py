@@ -12,8 +12,8 @@ from numba.core import cgutils
 from numba.extending import intrinsic
 
 from verify_rates.solvers._kernels.bits import soon
-from verify_rates.solvers._kernels.kept import kept
-from verify_rates.solvers._kernels.lanes import PLACE, WORD, at
+from verify_rates.solvers._kernels.kernel_cache import kept
+from verify_rates.solvers._kernels.simd_vectors import PLACE, WORD, at
 
 TOGETHER = 4  # rows
 PARTIAL_SUMS = 16  # of one row; they are added in the order of bits.dot, on every machine

@@ -28,7 +28,7 @@ from verify_rates.solvers._kernels.bits import (
     sum_log1p,
 )
 from verify_rates.solvers._kernels.draws import random_rows
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 
 LOGISTIC, SQUARES, SQUARED_HINGE = 0.0, 1.0, 2.0  # params[5]
 _SIGMOID = 3.0

@@ -12,7 +12,7 @@ import numpy as np
 
 from verify_rates.problems._kernels.gradients import _pick
 from verify_rates.solvers._kernels.bits import BLOCK, floats, pade, reduced
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 from verify_rates.solvers._kernels.world import shaped
 
 

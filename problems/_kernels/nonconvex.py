@@ -7,7 +7,7 @@ import math
 import numpy as np
 
 from verify_rates.problems._kernels.gradients import _dense_dots, _own, _pick
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 
 
 @kept()

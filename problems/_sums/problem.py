@@ -11,7 +11,7 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, found, nearest
 from verify_rates.problems._sums.members import CLASSES, member, tilted

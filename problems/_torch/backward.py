@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 
 with later():
     import torch

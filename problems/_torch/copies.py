@@ -14,10 +14,10 @@ from collections.abc import Callable
 from types import CellType, FunctionType, MethodType
 from typing import NamedTuple, TypeVar, cast
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.solvers._own import called
-from verify_rates.solvers._traced.outside import _is_filled, _names, of_library, reached
+from verify_rates.solvers._tracing.side_effects import _is_filled, _names, of_library, reached
+from verify_rates.solvers._user_errors import called
 
 with later():
     import torch

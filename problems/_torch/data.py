@@ -9,10 +9,10 @@ from typing import cast
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.problems._torch.forms import Form, inputs_and_targets
-from verify_rates.problems._torch.nested import mapped, tensors_in
+from verify_rates.problems._torch.batch_formats import Form, inputs_and_targets
+from verify_rates.problems._torch.nested_tensors import mapped, tensors_in
 from verify_rates.problems._torch.sources import Columns, Source
 
 with later():

@@ -14,17 +14,17 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._torch.backward import may_hide_weights, run_backward
+from verify_rates.problems._torch.batch_formats import Call
+from verify_rates.problems._torch.call_recorder import Divisors, watched
 from verify_rates.problems._torch.copies import Loss, copy_of, functions_of, trained_weights
 from verify_rates.problems._torch.data import Samples
-from verify_rates.problems._torch.draws import SEEDS, python_put_back, seed_python, seed_torch, torch_put_back
-from verify_rates.problems._torch.forms import Call
-from verify_rates.problems._torch.nested import leaves, tensors_in
-from verify_rates.problems._torch.watched import Divisors, watched
-from verify_rates.solvers._own import called
-from verify_rates.solvers._traced.outside import fingerprint
+from verify_rates.problems._torch.nested_tensors import leaves, tensors_in
+from verify_rates.problems._torch.random_state import SEEDS, python_put_back, seed_python, seed_torch, torch_put_back
+from verify_rates.solvers._tracing.side_effects import fingerprint
+from verify_rates.solvers._user_errors import called
 
 with later():
     import torch

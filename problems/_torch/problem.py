@@ -15,13 +15,13 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._data.clients import held_by
-from verify_rates.problems._known import NOTHING_KNOWN
+from verify_rates.problems._known_constants import NOTHING_KNOWN
 from verify_rates.problems._torch.copies import checked_module
 from verify_rates.problems._torch.data import Samples
-from verify_rates.problems._torch.differences import warn_of_wrong_gradient
+from verify_rates.problems._torch.gradient_check import warn_of_wrong_gradient
 from verify_rates.problems._torch.model import Model
-from verify_rates.problems._torch.nested import is_array
-from verify_rates.problems._torch.plain import Plain, require_agreement
+from verify_rates.problems._torch.nested_tensors import is_array
+from verify_rates.problems._torch.reference_loop import Plain, require_agreement
 from verify_rates.problems._torch.sources import Source, source_of
 from verify_rates.problems._torch.trial import try_out, warn
 from verify_rates.problems.base import FAMILIES, Problem, number

@@ -10,11 +10,11 @@ from typing import NamedTuple, cast
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.problems._torch.draws import python_put_back, seed_python, seed_torch, torch_put_back
-from verify_rates.problems._torch.nested import is_array, leaves, mapped, tensors_in
-from verify_rates.solvers._own import called
+from verify_rates.problems._torch.nested_tensors import is_array, leaves, mapped, tensors_in
+from verify_rates.problems._torch.random_state import python_put_back, seed_python, seed_torch, torch_put_back
+from verify_rates.solvers._user_errors import called
 
 with later():
     import torch

@@ -8,17 +8,17 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._torch.backward import leaves_of
+from verify_rates.problems._torch.batch_formats import Form, forms_of
+from verify_rates.problems._torch.call_recorder import Divisors, Memory, watched
 from verify_rates.problems._torch.copies import trained_weights
 from verify_rates.problems._torch.data import Samples
-from verify_rates.problems._torch.draws import next_of_python, seed_python
-from verify_rates.problems._torch.forms import Form, forms_of
 from verify_rates.problems._torch.model import Model, Passes
-from verify_rates.problems._torch.nested import tensors_in
-from verify_rates.problems._torch.watched import Divisors, Memory, watched
-from verify_rates.solvers._own import called
+from verify_rates.problems._torch.nested_tensors import tensors_in
+from verify_rates.problems._torch.random_state import next_of_python, seed_python
+from verify_rates.solvers._user_errors import called
 
 with later():
     import torch

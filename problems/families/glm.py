@@ -14,11 +14,11 @@ from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.problems._data.datasets import Dataset
-from verify_rates.problems._data.sharded import Sharded
-from verify_rates.problems._kernels.counts import draw_counts, poisson_tables
-from verify_rates.problems._minimise import newton
+from verify_rates.problems._data.sharded_problem import Sharded
+from verify_rates.problems._kernels.sample_counts import draw_counts, poisson_tables
+from verify_rates.problems._minimisers import newton
 from verify_rates.problems._rounding import U, down, gamma, gram, gram_norm, smallest_eigenvalue, up
 from verify_rates.problems.base import Kernels, host, number
 from verify_rates.solvers._engine.arrays import to_host
@@ -31,9 +31,9 @@ with later():
     from scipy.sparse.linalg import LinearOperator, cg
     from scipy.special import expit
 
-    from verify_rates.problems._kernels import accumulated as _accumulated_kernels
+    from verify_rates.problems._kernels import gradient_accumulation as _accumulated_kernels
     from verify_rates.problems._kernels import gradients as kernels
-    from verify_rates.solvers._kernels import bit_rows, lanes
+    from verify_rates.solvers._kernels import bit_rows, simd_vectors
     from verify_rates.solvers._kernels.bit_rows import packed
 
 LIBM = (
@@ -64,7 +64,7 @@ class DataProblem(Sharded):
     """``f_i(x) = mean over worker i's samples of loss(a'x, y) + regulariser(x)``,
     and f is the mean of the f_i.
 
-    Parameters: see :class:`~verify_rates.problems._data.sharded.Sharded`.
+    Parameters: see :class:`~verify_rates.problems._data.sharded_problem.Sharded`.
     """
 
     loss: ClassVar[Loss]
@@ -218,7 +218,7 @@ class DataProblem(Sharded):
             self.binary
             and self.d <= bit_rows.COLUMNS
             and (self.batch or bit_rows.ROWS) >= bit_rows.ROWS // 2
-            and lanes.available()
+            and simd_vectors.available()
         )
 
     def _kernels(self) -> Kernels:

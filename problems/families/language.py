@@ -13,14 +13,14 @@ from typing import ClassVar, NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import require_memory
 from verify_rates.errors import UsageError
-from verify_rates.problems._data.account import Account
 from verify_rates.problems._data.clients import held_by
 from verify_rates.problems._data.folders import account_of_files
 from verify_rates.problems._data.text import NAME_OF_INSTALLED, TOKENS, built_in_text, checksum_of, numbered, texts_in
-from verify_rates.problems._known import NOTHING_KNOWN
+from verify_rates.problems._data.usage_report import Account
+from verify_rates.problems._known_constants import NOTHING_KNOWN
 from verify_rates.problems.base import Family, Kernels, choice, host, number
 from verify_rates.solvers._data_paths import files_in
 from verify_rates.solvers._tensors import Shapes, tensors_in

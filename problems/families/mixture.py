@@ -10,7 +10,7 @@ from typing import ClassVar
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._rounding import U, down, gamma, up
 from verify_rates.problems.base import ADDITIVE, Kernels, choice, host, number

@@ -10,10 +10,10 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.datasets import Dataset
-from verify_rates.problems._data.sharded import Sharded
+from verify_rates.problems._data.sharded_problem import Sharded
 from verify_rates.problems._rounding import gamma, up
 from verify_rates.problems.base import Kernels, host, number
 from verify_rates.problems.local import Curvature, LocallySmooth, squares_up

@@ -10,7 +10,7 @@ from typing import ClassVar
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._rounding import U, largest_eigenvalue, smallest_eigenvalue
 from verify_rates.problems.base import Family, Kernels, host, number, truth

@@ -14,7 +14,7 @@ import re
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from verify_rates.proofs_check._checker.decreasing import check_decreasing
+from verify_rates.proofs_check._checker.decreasing_steps import check_decreasing
 from verify_rates.proofs_check._checker.formats import LEMMAS, kind_of, migrated, opened
 from verify_rates.proofs_check._checker.lemmas.theorem import check_lemmas
 from verify_rates.proofs_check._checker.long_rounds import LongRate

@@ -45,7 +45,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     reduced,
 )
 from verify_rates.proofs_check._checker.conditions.sums import Run
-from verify_rates.proofs_check._checker.steps import fading, queues
+from verify_rates.proofs_check._checker.steps import fading_sums, queues
 from verify_rates.proofs_check._checker.steps.scripts import Script
 from verify_rates.proofs_check._checker.subject import Subject
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, combination, fraction
@@ -88,7 +88,7 @@ class Rate(Subject):
         _need(self.take == "last" or self.factors == [1], "a mean has the factor 1")
         if self.take == "last":
             self._check_factors()
-        if self.problem.is_directed:  # "slow" in ``steps/directed.py``
+        if self.problem.is_directed:  # "slow" in ``steps/directed_graphs.py``
             is_slow = len(self.factors) == 1 and self.factors[0] >= self.problem.fade
             _need(is_slow, "a directed graph goes with one function, whose factor is at least the fade")
 
@@ -247,8 +247,8 @@ class Rate(Subject):
         if self.potentials:
             queues.state_in_flight(run, self.start, (places, end), self.potentials, self.of_storages[count - 1])
         if self.problem.stale:
-            fading.state_stale_reads(run, self.start, (places, end), self.of_storages[count - 1])
-        fading.state_directed_calls(run)
+            fading_sums.state_stale_reads(run, self.start, (places, end), self.of_storages[count - 1])
+        fading_sums.state_directed_calls(run)
         return run.settle(multipliers, "descent")[1]
 
     def settled(self, multipliers: object) -> Settled:

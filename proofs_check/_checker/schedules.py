@@ -9,7 +9,7 @@ which lies in (0, 1] for every round k >= 0.  It states, for all those k,
     E measure(round k) <= constant*D/(k + shift)^power + sum_j terms[j]/(k + shift)^j.
 
 Each function V_i has a level B_i = "of D" * D + "rest", and factors r_ij >= 0.  A prime marks round k + 1.  The checker
-adds up these inequalities as ``rates.py`` does, and shows them for all u0 (``in_formulas.py``):
+adds up these inequalities as ``rates.py`` does, and shows them for all u0 (``symbolic_inequalities.py``):
 
     above      the last V_i is at least the measure
     start      V_i <= B_i in round 0
@@ -33,14 +33,14 @@ from verify_rates.proofs_check._checker.algebra.region import Piece
 from verify_rates.proofs_check._checker.algebra.scalars import Box, Ends, Scalar, is_shown
 from verify_rates.proofs_check._checker.algebra.vectors import Number
 from verify_rates.proofs_check._checker.conditions.sums import Run
-from verify_rates.proofs_check._checker.in_formulas import (
+from verify_rates.proofs_check._checker.rates import Function, Rate
+from verify_rates.proofs_check._checker.symbolic_inequalities import (
     DeferredRun,
     Remainder,
     check_remainders,
     evaluated,
     scripts_at,
 )
-from verify_rates.proofs_check._checker.rates import Function, Rate
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
 
 VARIABLE = "u0"

@@ -9,7 +9,7 @@ Rounds may differ:
     choices       so many rounds are in "steps", and an adversary picks one of them before it draws
     first         the steps of the first rounds, for each outcome that "first coins" lists
     run           one of the steps is taken "count" times (``long_rounds.py``)
-    summed        the first of two steps is taken H - 1 times (``steps/summed.py``)
+    summed        the first of two steps is taken H - 1 times (``steps/summed_round.py``)
 
 "take" says whether the last state is bounded, the mean over the rounds, or that over all steps.  A mean with the
 "lag" 1 is taken after the steps, not before them.  Five more fields are optional:
@@ -18,7 +18,7 @@ Rounds may differ:
     initial       D is this form of the first state, which may be any state inside the spans
     norm of x_0   D has the further term |x_0|^2, or L/2 |x_0|^2 for nonconvex functions
     of the move   the measure reads the change of the state in a round
-    squares       the places that hold Adam's running means of squares (``steps/squares.py``)
+    squares       the places that hold Adam's running means of squares (``steps/adam_quotient.py``)
 """
 
 from __future__ import annotations
@@ -27,11 +27,12 @@ from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.formats import kind_of
-from verify_rates.proofs_check._checker.steps import directed, fading, masks, operators, queues, squares
+from verify_rates.proofs_check._checker.steps import adam_quotient as squares
+from verify_rates.proofs_check._checker.steps import directed_graphs, fading_sums, masks, operators, queues
 from verify_rates.proofs_check._checker.steps.problem import Problem, _present
 from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, ON_DIRECTED_GRAPHS, WORDS, Script
-from verify_rates.proofs_check._checker.steps.stated import STATING
-from verify_rates.proofs_check._checker.steps.summed import Summed, summed_round
+from verify_rates.proofs_check._checker.steps.stated_conditions import STATING
+from verify_rates.proofs_check._checker.steps.summed_round import Summed, summed_round
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
 
 TAKES = ("last", "mean", "mean_of_steps")
@@ -87,7 +88,7 @@ class Subject:
             words.append("delay")
         if self.problem.stale:
             _need(has_all_words, "this format has no call of stale")
-            fading.require_equal_rounds(data, self.problem)
+            fading_sums.require_equal_rounds(data, self.problem)
             words.append("stale")
         if self.problem.is_directed:
             words += ON_DIRECTED_GRAPHS
@@ -101,7 +102,7 @@ class Subject:
         self.problem.note_calls([*self.steps, *self.first_steps])
         self._check_draws_of_steps()
         if self.problem.is_directed:
-            directed.check_rounds(data, self.problem.directed, self.steps, self.first_steps)
+            directed_graphs.check_rounds(data, self.problem.directed, self.steps, self.first_steps)
         self.summed: Summed | None = None
         if "summed" in data:
             self.summed = summed_round(data, self.problem, self.steps)

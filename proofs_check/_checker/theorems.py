@@ -8,7 +8,7 @@ where start and floor are sums of D and of the errors, each times a formula.  SG
 
 The checker sees that all formulas scale with L (``steps/units.py``), so that it may take L = 1.  With "summed" it sees
 that H scales away too (``steps/every_h.py``).  The pieces must cover the region (``algebra/region.py``).  On each piece
-it makes the sums (``in_formulas.py``), and compares the multiples of D and of each error with those of the bound.
+it makes the sums (``symbolic_inequalities.py``), and compares the multiples of D and of each error with those of the bound.
 
 A "scale", such as a threshold, is taken to be 1 too.  The constants of operators count like one more error, "1" or "d".
 So normalised SGD has, for every r > 0 and 0 < gamma <= r/L,
@@ -37,14 +37,6 @@ from verify_rates.proofs_check._checker.algebra.scalars import Scalar, is_shown
 from verify_rates.proofs_check._checker.algebra.vectors import MEAN
 from verify_rates.proofs_check._checker.conditions.sums import Run
 from verify_rates.proofs_check._checker.formats import PROOF
-from verify_rates.proofs_check._checker.in_formulas import (
-    DeferredRun,
-    Remainder,
-    check_remainders,
-    evaluated,
-    script_at,
-    scripts_at,
-)
 from verify_rates.proofs_check._checker.rates import Rate
 from verify_rates.proofs_check._checker.steps.every_h import EveryH, Scaling, scaling_of
 from verify_rates.proofs_check._checker.steps.operators import SQUARED_NOISE
@@ -52,6 +44,14 @@ from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, COMPRE
 from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS, COMPRESSIONS, WORDS, Script
 from verify_rates.proofs_check._checker.steps.units import OF_LENGTHS, Units
 from verify_rates.proofs_check._checker.subject import Subject
+from verify_rates.proofs_check._checker.symbolic_inequalities import (
+    DeferredRun,
+    Remainder,
+    check_remainders,
+    evaluated,
+    script_at,
+    scripts_at,
+)
 from verify_rates.proofs_check.checker import _keys, _list, _need
 
 MAX_PIECES = 64

@@ -20,12 +20,11 @@ from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._checker.formats import FORMATS as RATES
-from verify_rates.proofs_check._writers.exactly import multipliers
-from verify_rates.proofs_check._writers.flat import all_cancelled, on_flattest_quadratic
+from verify_rates.proofs_check._writers.flat_directions import all_cancelled, on_flattest_quadratic
 from verify_rates.proofs_check._writers.lyapunov import Stated
 from verify_rates.proofs_check._writers.multipliers import (
     INFLATION,
@@ -39,6 +38,7 @@ from verify_rates.proofs_check._writers.multipliers import (
     empty_sum,
     neighbours,
 )
+from verify_rates.proofs_check._writers.rational_multipliers import multipliers
 from verify_rates.proofs_check._writers.retracing import (
     UNREADABLE,
     OtherMethod,

@@ -22,9 +22,9 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._writers.coordinates import Tracing, form, vector
-from verify_rates.proofs_check._writers.exactly import Rows, places, rounded
 from verify_rates.proofs_check._writers.lyapunov import read_features, told
 from verify_rates.proofs_check._writers.multipliers import INFLATION, Name, _fraction, _inequalities
+from verify_rates.proofs_check._writers.rational_multipliers import Rows, places, rounded
 from verify_rates.proofs_check._writers.retracing import (
     UNREADABLE,
     OtherMethod,
@@ -41,10 +41,10 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
 from verify_rates.theory._sdp.precise.chain_solver import solve
 from verify_rates.theory._sdp.rows import RowKind, as_row
-from verify_rates.theory._symbolic.interpreters.apart import Apart
+from verify_rates.theory._symbolic.interpreters.separate_workers import Apart
 from verify_rates.theory._symbolic.interpreters.steps import Take, at_exact, field_units
 from verify_rates.theory._symbolic.reachable.features import Features
-from verify_rates.theory._symbolic.reachable.reach import Start
+from verify_rates.theory._symbolic.reachable.invariants import Start
 from verify_rates.theory._symbolic.vectors.algebra import Form, exact, typed
 from verify_rates.theory._symbolic.vectors.records import PlainData, State
 from verify_rates.theory._worst_case.links import distinct_steps, initial_measure

@@ -19,13 +19,13 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError, nearest
-from verify_rates.solvers._kinds import excess
+from verify_rates.solvers._step_inspection import excess
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, World, of_each_worker
 from verify_rates.theory._symbolic.assumptions.classes import FunctionClass
 from verify_rates.theory._symbolic.assumptions.setting import Setting
-from verify_rates.theory._symbolic.interpreters.apart import Apart
 from verify_rates.theory._symbolic.interpreters.oracles import factor_and_error, positive_step
+from verify_rates.theory._symbolic.interpreters.separate_workers import Apart
 from verify_rates.theory._symbolic.vectors.algebra import Form, Vec, exact, literal, sqnorm
 from verify_rates.theory._symbolic.vectors.algebra import combination as combination_of
 

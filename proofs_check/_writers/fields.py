@@ -17,17 +17,17 @@ from fractions import Fraction
 from typing import Any, cast
 
 from verify_rates.proofs_check._checker.steps.problem import ASSUMPTIONS, CONSTANTS, NAMING_FIELDS
+from verify_rates.proofs_check._writers.adam_fields import squares_of
 from verify_rates.proofs_check._writers.operators import problem_of, spec_of
-from verify_rates.proofs_check._writers.squares import squares_of
 from verify_rates.proofs_check.checker import RELATIONS, Refused, fraction
 from verify_rates.solvers.method import Method
-from verify_rates.theory._lyapunov.long.long_phases import PhasedRound
+from verify_rates.theory._lyapunov.long_rounds.long_phases import PhasedRound
 from verify_rates.theory._lyapunov.proof.rate_program import Proof
 from verify_rates.theory._lyapunov.rounds.fixed_point import RESIDUAL
 from verify_rates.theory._lyapunov.rounds.round_question import rate_question
 from verify_rates.theory._lyapunov.rounds.rounding import DIGITS
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._lyapunov.rounds.summed import summed_question
+from verify_rates.theory._lyapunov.rounds.summed_round import summed_question
 from verify_rates.theory._symbolic.assumptions.setting import Directed, Setting, Term
 from verify_rates.theory._symbolic.scripts.classes import has_outside_functions, objective_of, relations_of, terms_of
 from verify_rates.theory._symbolic.scripts.random_round import Name

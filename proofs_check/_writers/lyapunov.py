@@ -17,8 +17,8 @@ import numpy as np
 
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import inner
-from verify_rates.theory._symbolic.reachable.ahead import steps_ahead
 from verify_rates.theory._symbolic.reachable.features import Asked, Features, Lyapunov
+from verify_rates.theory._symbolic.reachable.lookahead import steps_ahead
 from verify_rates.theory._symbolic.vectors.records import Hyper, State
 
 Data = Mapping[str, Any]  # a part of a certificate, as JSON has it

@@ -18,7 +18,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates.errors import UsageError, is_truth
-from verify_rates.proofs_check._writers.flat import Name
+from verify_rates.proofs_check._writers.flat_directions import Name
 from verify_rates.proofs_check.checker import CURVATURES, Refused, Statement, Sum
 from verify_rates.proofs_check.random_checker import Blocks, Expectation
 from verify_rates.theory._symbolic.vectors.algebra import typed

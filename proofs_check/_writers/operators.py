@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from verify_rates.solvers._operators.declared import BuiltIn, Operator, near_of, of_one_call, of_two_calls
+from verify_rates.solvers._operators.declaration import BuiltIn, Operator, near_of, of_one_call, of_two_calls
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
 from verify_rates.theory._symbolic.assumptions.of_operators import rows_of_norm
 from verify_rates.theory._symbolic.assumptions.setting import Setting

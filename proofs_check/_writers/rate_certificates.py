@@ -11,17 +11,17 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._checker.formats import kind_of
+from verify_rates.proofs_check._writers.adam_fields import without_squares
 from verify_rates.proofs_check._writers.fields import Data, Measure, _question, _rounded_up, _stated
 from verify_rates.proofs_check._writers.rates import written_rate
 from verify_rates.proofs_check._writers.retracing import UNREADABLE, _named_as_in
-from verify_rates.proofs_check._writers.squares import without_squares
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import Method
-from verify_rates.theory._lyapunov.long.long_contraction import LongContraction
-from verify_rates.theory._lyapunov.long.long_phases import PhasedRound
+from verify_rates.theory._lyapunov.long_rounds.long_contraction import LongContraction
+from verify_rates.theory._lyapunov.long_rounds.long_phases import PhasedRound
 from verify_rates.theory._lyapunov.noiseless.contraction import rate_of_chain
 from verify_rates.theory._lyapunov.rate import rate
 from verify_rates.theory._lyapunov.rate_result import Rate

@@ -27,7 +27,7 @@ from verify_rates.proofs_check._writers.fields import (
     _stated,
 )
 from verify_rates.proofs_check.checker import seal
-from verify_rates.theory._lyapunov.long.long_program import LongProof
+from verify_rates.theory._lyapunov.long_rounds.long_program import LongProof
 from verify_rates.theory._lyapunov.proof.rate_program import Proof
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._symbolic.interpreters.sample import IDENTITIES

@@ -23,7 +23,7 @@ from verify_rates.proofs_check._checker.steps.units import Units
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data
 from verify_rates.proofs_check._writers.retracing import UNREADABLE, _named_as_in
-from verify_rates.proofs_check._writers.stating import expression, formula
+from verify_rates.proofs_check._writers.theorem_fields import expression, formula
 from verify_rates.proofs_check._writers.theorems import bases_of
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import Method

@@ -2,7 +2,7 @@
 
 The region of the parameters is covered by *pieces*.  On each, a *chart* writes the parameters in variables between 0
 and 1, and the Lyapunov functions and multipliers are formulas in these.  ``certificate_of`` takes the statement from
-``stating.py``, and adds a ``_piece`` for each chart.  Its "steps" tell the checker how the variables arise.  Its
+``theorem_fields.py``, and adds a ``_piece`` for each chart.  Its "steps" tell the checker how the variables arise.  Its
 "bases" pass on the search's *evidence*: the changes of coordinates that show each remaining quadratic form to be
 semidefinite.
 
@@ -19,16 +19,16 @@ import sympy as sp
 from verify_rates.proofs_check._checker.algebra.matrices import matrix_of
 from verify_rates.proofs_check._checker.algebra.region import parameters_of, scale_of
 from verify_rates.proofs_check._checker.check import check_rate, unproved
-from verify_rates.proofs_check._checker.decreasing import Decreasing, check_decreasing, least_times
+from verify_rates.proofs_check._checker.decreasing_steps import Decreasing, check_decreasing, least_times
 from verify_rates.proofs_check._checker.formats import FORMAT, LEMMAS, migrated
-from verify_rates.proofs_check._checker.in_formulas import Remainder, evaluated, scripts_at
 from verify_rates.proofs_check._checker.lemmas.theorem import subject_of_lemmas
 from verify_rates.proofs_check._checker.steps.units import Units
+from verify_rates.proofs_check._checker.symbolic_inequalities import Remainder, evaluated, scripts_at
 from verify_rates.proofs_check._checker.theorems import RateOnPiece, check_pieces, scaled
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data, Measure
 from verify_rates.proofs_check._writers.retracing import UNREADABLE, _named_as_in
-from verify_rates.proofs_check._writers.stating import (
+from verify_rates.proofs_check._writers.theorem_fields import (
     OF_LINKS,
     OF_THE_PROBLEM,
     expression,

@@ -17,20 +17,20 @@ from functools import partial
 from typing import Any
 
 from verify_rates.errors import Unsupported
-from verify_rates.proofs_check._writers.averaging import Averaging
 from verify_rates.proofs_check._writers.coordinates import Tracing, Workers, form, is_named, kinds_of, several
-from verify_rates.proofs_check._writers.expecting import Expecting
 from verify_rates.proofs_check._writers.lyapunov import Stated
+from verify_rates.proofs_check._writers.random_run import Averaging
+from verify_rates.proofs_check._writers.random_step import Expecting
 from verify_rates.proofs_check.checker import CLASSES
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method
 from verify_rates.theory._symbolic.assumptions.setting import Setting
 from verify_rates.theory._symbolic.assumptions.statement import Draw, Statement
-from verify_rates.theory._symbolic.interpreters.initial import Fall, initial_values
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Fall, initial_values
 from verify_rates.theory._symbolic.interpreters.mean_square import one_function
 from verify_rates.theory._symbolic.interpreters.steps import at_exact, branches, field_units, taken
 from verify_rates.theory._symbolic.interpreters.worlds import world_of
-from verify_rates.theory._symbolic.reachable.reach import first_state
+from verify_rates.theory._symbolic.reachable.invariants import first_state
 from verify_rates.theory._symbolic.vectors.algebra import Form, exact, typed
 from verify_rates.theory._worst_case.question import Question, question_of
 from verify_rates.theory._worst_case.symbols import symbols_of

@@ -16,7 +16,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates.proofs_check._writers.expecting import Expecting
+from verify_rates.proofs_check._writers.random_step import Expecting
 from verify_rates.proofs_check.lean.reading import RunInLean
 from verify_rates.proofs_check.lean.terms import Quantity, Term, number, product
 from verify_rates.theory._symbolic.vectors.algebra import Vec

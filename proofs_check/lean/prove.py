@@ -22,8 +22,8 @@ from typing import Any
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._writers.certificates import certify, certify_contraction, confirm
 from verify_rates.proofs_check._writers.coordinates import Tracing
-from verify_rates.proofs_check._writers.expecting import Expecting
 from verify_rates.proofs_check._writers.lyapunov import Stated
+from verify_rates.proofs_check._writers.random_step import Expecting
 from verify_rates.proofs_check._writers.trace import MINUS, arguments, conditions, in_fractions, read_number
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.lean.expectation import RandomRunInLean, expected
@@ -36,9 +36,9 @@ from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import Kind, grad, optimum, spread, sqnorm
 from verify_rates.theory._symbolic.assumptions.statement import Statement
-from verify_rates.theory._symbolic.interpreters.initial import initial_values
+from verify_rates.theory._symbolic.interpreters.initial_conditions import initial_values
 from verify_rates.theory._symbolic.interpreters.steps import at_exact, branches, taken
-from verify_rates.theory._symbolic.reachable.reach import first_state, reach
+from verify_rates.theory._symbolic.reachable.invariants import first_state, reach
 from verify_rates.theory._worst_case.question import question_of
 
 CONSTANT_ROOM, CONSTANT_DIGITS = Fraction(1, 1000), 4  # of the constant C in C rho^N, which is not sharp anyway

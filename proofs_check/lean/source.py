@@ -10,7 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from verify_rates._support.plain import Plain
+from verify_rates._support.plain_data import Plain
 from verify_rates.errors import UsageError
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.lean.library import Proved

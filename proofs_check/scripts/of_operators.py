@@ -1,7 +1,7 @@
 """Proofs of the inequalities that the checker uses for nonlinear operators: signs, clipping, Muon's and Adam's steps.
 
 A proof of a rate knows the result u of such an operator at v only through quadratic inequalities.  For example,
-u = sign(v) has <v, u - u'> >= 0 for every u' with entries in [-1, 1].  ``_checker/steps/known.py`` lists them, and
+u = sign(v) has <v, u - u'> >= 0 for every u' with entries in [-1, 1].  ``_checker/steps/builtin_operators.py`` lists them, and
 the constants here are read from there.
 
     maximisers, rescale, vote          u maximises a concave function on a ball
@@ -22,7 +22,7 @@ import itertools
 
 import sympy as sp
 
-from verify_rates.proofs_check._checker.steps import known
+from verify_rates.proofs_check._checker.steps import builtin_operators
 from verify_rates.proofs_check.scripts.proof import Proof, proof
 
 # After each of the five steps of Newton and Schulz, a singular value is at least this level times min(1, s/first).
@@ -37,7 +37,7 @@ t = sp.Symbol("t", real=True)
 
 def _bend(p: Proof) -> None:
     """``t - t^2 <= BEND sqrt(1 - t^2)`` on [0, 1], by the squares of both sides."""
-    bend = sp.Rational(known.BEND)
+    bend = sp.Rational(builtin_operators.BEND)
     rest = bend**2 * (1 + t) - t**2 * (1 - t)
     p.zero(
         "the bend: the squares differ by a multiple of 1 - t", bend**2 * (1 - t**2) - (t - t**2) ** 2 - (1 - t) * rest
@@ -83,7 +83,7 @@ def clipping(p: Proof) -> None:
 @proof("operators.bias", "E<c, P(c + noise)> >= <c, P(c)>/2 - 2 variance^2 for a projection P and every variance")
 def bias_of_any_noise(p: Proof) -> None:
     p.assume("up to the variance 1/4, this is operators.clipping with the cut 3/4, where the bias is the variance")
-    kept, most = sp.Rational(known.KEPT), known.BIAS
+    kept, most = sp.Rational(builtin_operators.KEPT), builtin_operators.BIAS
     quarter = sp.Rational(1, 4)
     variance, more = sp.symbols("variance more", nonnegative=True)
     p.implied("the share is large enough", 1 - quarter - variance - kept, [(1, quarter - variance)])
@@ -125,9 +125,15 @@ def orthogonalise(p: Proof) -> None:
 def newton_schulz(p: Proof) -> None:
     p.assume(f"{SINGULAR}; they are first divided by ||v|| + tiny, and ||v|| is at most the nuclear norm")
     most, least, loss, tiny = map(
-        sp.Rational, (known.QUINTIC_MOST, known.QUINTIC_LEAST, known.QUINTIC_LOSS, known.QUINTIC_TINY)
+        sp.Rational,
+        (
+            builtin_operators.QUINTIC_MOST,
+            builtin_operators.QUINTIC_LEAST,
+            builtin_operators.QUINTIC_LOSS,
+            builtin_operators.QUINTIC_TINY,
+        ),
     )
-    quintic = sum(sp.Rational(c) * t ** (2 * k + 1) for k, c in enumerate(known.QUINTIC))
+    quintic = sum(sp.Rational(c) * t ** (2 * k + 1) for k, c in enumerate(builtin_operators.QUINTIC))
     p.nonnegative("the first values lie in the range", most - 1)
     p.on_interval("a step keeps the range", most - quintic, 0, most)
     chains = [list(map(sp.Rational, chain)) for chain in CHAINS]
@@ -210,7 +216,7 @@ def adam(p: Proof) -> None:
     _bend(p)
     v = a**2 + z**2
     corrected = at_the_mean.subs({t: a**2 / v, R: v / a})
-    slack = sp.Rational(known.CORRECTED_BEND) * z - corrected
+    slack = sp.Rational(builtin_operators.CORRECTED_BEND) * z - corrected
     p.implied("corrected, take t = a^2/(a^2 + z^2)", slack, squares=[(z / (2 * v), a - z)])
 
 
@@ -218,7 +224,7 @@ def adam(p: Proof) -> None:
 def adam_in_the_long_run(p: Proof) -> None:
     p.assume("the correction multiplies the quotient by at least s, where 1 - s^2 = c^2 <= k^2 and c a <= s z")
     a, z, c, s = sp.symbols("a z c s", positive=True)
-    bend = sp.Rational(known.CORRECTED_BEND)
+    bend = sp.Rational(builtin_operators.CORRECTED_BEND)
     parts = c / (1 + s) * (s * z - c * a) + c * z * (1 - s) / (2 * (1 + s))
     p.zero("(1 - s) a <= c z/2", sp.cancel((1 + s) * (bend * c * z - (1 - s) * a - parts)), (c, 1 - s**2))
     p.zero("1 - s <= c^2 <= c", c**2 - (1 - s) - s * (1 - s), (c, 1 - s**2))

@@ -23,16 +23,16 @@ from numpy import ndarray
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._chunks import dct_basis, in_chunks, largest_divisor
-from verify_rates.solvers._engine.ages import Reads
-from verify_rates.solvers._engine.named import OnSums
 from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Seed, Trial, _LaterTwins, generators
 from verify_rates.solvers._engine.proximal import _IN_FLOAT32, MAX_SQUARED_RESIDUAL, proximal
 from verify_rates.solvers._engine.queues import Windows
+from verify_rates.solvers._engine.staleness import Reads
+from verify_rates.solvers._engine.sum_operations import OnSums
 from verify_rates.solvers._factors import OnFactors
 from verify_rates.solvers._layouts import OnArrays
 from verify_rates.solvers._losses import HasHeldOut, has_held_out
-from verify_rates.solvers._operators.built_in import ThroughOperate, on_arrays
-from verify_rates.solvers._operators.declared import BuiltIn
+from verify_rates.solvers._operators.builtin_operators import ThroughOperate, on_arrays
+from verify_rates.solvers._operators.declaration import BuiltIn
 from verify_rates.solvers._worker_weights import has_weights, require_equal_workers, weights_of
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import Method

@@ -24,8 +24,8 @@ from verify_rates.solvers._engine.arrays import ArrayWorld, to_host, world_of
 from verify_rates.solvers._engine.plan import Plan, Seed
 from verify_rates.solvers._engine.proximal import MAX_STEPS, NOT_SOLVED
 from verify_rates.solvers._layouts import ITERATIONS, NEGLIGIBLE, QUINTIC, TINY, irregular
-from verify_rates.solvers._operators.built_in import on_arrays
-from verify_rates.solvers._operators.declared import BuiltIn
+from verify_rates.solvers._operators.builtin_operators import on_arrays
+from verify_rates.solvers._operators.declaration import BuiltIn
 
 NEGLIGIBLE_IN_FLOAT32 = 1e-4  # like NEGLIGIBLE, about the root of the rounding error
 SPARE_STEPS = 8  # of a proximal step, beyond what the last one needed, before it looks whether it is done

@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, Unpack
 import numpy as np
 
 from verify_rates._support import views
-from verify_rates._support.plain import Plain
+from verify_rates._support.plain_data import Plain
 from verify_rates.errors import found
-from verify_rates.solvers._kept import Kept
+from verify_rates.solvers._method_snapshot import Kept
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology

@@ -19,11 +19,11 @@ from typing import NamedTuple, cast, get_type_hints
 
 import numpy as np
 
-from verify_rates.solvers._engine.ages import Ages
+from verify_rates.solvers._engine.staleness import Ages
 from verify_rates.solvers._losses import LOSSES
-from verify_rates.solvers._traced.measure import graphs_of
-from verify_rates.solvers._traced.messages import passing_queues
-from verify_rates.solvers._traced.tracer import Untraceable
+from verify_rates.solvers._tracing.measure import graphs_of
+from verify_rates.solvers._tracing.messages import passing_queues
+from verify_rates.solvers._tracing.tracer import Untraceable
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology

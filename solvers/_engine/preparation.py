@@ -18,23 +18,23 @@ from typing import NamedTuple, cast, get_args, get_type_hints
 import numpy as np
 from numpy.typing import ArrayLike
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import require_memory
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
-from verify_rates.solvers._engine.ages import Ages, TableOfTrial
 from verify_rates.solvers._engine.arrays import measure, state_of, world_of
-from verify_rates.solvers._engine.by_tensor import world_for
-from verify_rates.solvers._engine.named import WORDS_OF_SUMS
 from verify_rates.solvers._engine.plan import Measure, Plan, generators
-from verify_rates.solvers._engine.streamed import MIN_TOTAL_ENTRIES, streamed_world, streams
-from verify_rates.solvers._kinds import check_kinds, every_word, reads_new_model, require_downlink, words_at
+from verify_rates.solvers._engine.staleness import Ages, TableOfTrial
+from verify_rates.solvers._engine.streaming_engine import MIN_TOTAL_ENTRIES, streamed_world, streams
+from verify_rates.solvers._engine.sum_operations import WORDS_OF_SUMS
+from verify_rates.solvers._engine.tensor_operations import world_for
 from verify_rates.solvers._losses import LOSSES, usual_measure
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers._own import is_own, repeats
 from verify_rates.solvers._sampling import sample_size, with_sampled_means
+from verify_rates.solvers._step_inspection import check_kinds, every_word, reads_new_model, require_downlink, words_at
 from verify_rates.solvers._sums import require_names
 from verify_rates.solvers._tensors import shapes_of
-from verify_rates.solvers._traced.clock import MAX_PERIOD
+from verify_rates.solvers._tracing.time_dependence import MAX_PERIOD
+from verify_rates.solvers._user_errors import is_own, repeats
 from verify_rates.solvers._weighted_samples import refuse_drifting_controls, with_weighted_sample
 from verify_rates.solvers._worker_weights import has_weights, require_weighted_words
 from verify_rates.solvers.measures import MEASURES, get_measure

@@ -12,15 +12,15 @@ from numpy.typing import ArrayLike, DTypeLike
 from verify_rates._support.progress import doing, has_bar
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import UsageError, whole
-from verify_rates.solvers._engine.choice import ENGINES as ENGINES
-from verify_rates.solvers._engine.choice import run_on
+from verify_rates.solvers._engine.engine_choice import ENGINES as ENGINES
+from verify_rates.solvers._engine.engine_choice import run_on
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Progress
 from verify_rates.solvers._engine.preparation import Delays, HyperValues, Measures, require_room_for_results
 from verify_rates.solvers._engine.preparation import make_plan as make_plan
 from verify_rates.solvers._engine.preparation import objects as objects
 from verify_rates.solvers._engine.summary import history_of
-from verify_rates.solvers._own import blamed
+from verify_rates.solvers._user_errors import blamed
 from verify_rates.solvers.method import Method
 
 

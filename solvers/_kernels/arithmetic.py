@@ -26,7 +26,7 @@ from numba.core.untyped_passes import IRProcessing
 from numba.extending import overload
 
 from verify_rates.solvers import words
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 from verify_rates.solvers._kernels.world import call_grad, shaped
 
 _SIGNS = {

@@ -18,7 +18,7 @@ from numba.core.base import BaseContext
 from numba.core.typing import Signature
 from numba.extending import intrinsic
 
-from verify_rates.solvers._kernels.lanes import FLOATS, LANES, PLACE, WORD, WORDS, at, call, everywhere, taken
+from verify_rates.solvers._kernels.simd_vectors import FLOATS, LANES, PLACE, WORD, WORDS, at, call, everywhere, taken
 
 ROWS, COLUMNS = 32, 128
 ROW = ir.VectorType(WORD, 2)

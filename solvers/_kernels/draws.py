@@ -20,7 +20,7 @@ from numba.core import cgutils
 from numba.extending import intrinsic
 
 from verify_rates.solvers._kernels.bits import prefetch
-from verify_rates.solvers._kernels.lanes import LANES, WORD, WORDS, at, available, call, everywhere
+from verify_rates.solvers._kernels.simd_vectors import LANES, WORD, WORDS, at, available, call, everywhere
 
 _WORDS = (
     9  # of Numba's model of a generator: parent, state address, state, three functions, bit generator; owner, parent

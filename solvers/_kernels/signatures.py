@@ -13,7 +13,7 @@ from typing import Any
 import numpy as np
 from numba import typeof, types
 
-from verify_rates.solvers._kernels.kept import kept, quickly
+from verify_rates.solvers._kernels.kernel_cache import kept, quickly
 from verify_rates.solvers.oracle import Data
 
 

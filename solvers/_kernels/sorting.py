@@ -18,7 +18,7 @@ from numba.core.base import BaseContext
 from numba.core.typing import Signature
 from numba.extending import intrinsic
 
-from verify_rates.solvers._kernels.lanes import LANES, WORD, at, everywhere, taken
+from verify_rates.solvers._kernels.simd_vectors import LANES, WORD, at, everywhere, taken
 
 RANK_BITS = 4
 RANKS = 2**RANK_BITS  # so many of the largest are found

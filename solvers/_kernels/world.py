@@ -27,7 +27,7 @@ from numba.extending import infer_getattr, intrinsic, lower_getattr_generic, mod
 from numba.np.arrayobj import populate_array
 
 from verify_rates.solvers._kernels.bits import bits_of
-from verify_rates.solvers._kernels.kept import _CompiledOnly, kept
+from verify_rates.solvers._kernels.kernel_cache import _CompiledOnly, kept
 from verify_rates.solvers._kernels.signatures import DATA, GENERATORS, MATRIX, VECTOR
 
 INTS = types.Array(types.int64, 1, "C")

@@ -14,7 +14,7 @@ from collections.abc import Callable
 from functools import lru_cache
 from typing import NamedTuple, Protocol
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import read_value, split_spec
 from verify_rates.solvers.words import World

@@ -18,7 +18,7 @@ import numpy as np
 from numpy import ndarray
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.solvers._operators.declared import (
+from verify_rates.solvers._operators.declaration import (
     BuiltIn,
     Operator,
     as_in_a_run,

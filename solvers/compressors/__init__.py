@@ -18,11 +18,11 @@ from typing import Any, ClassVar
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, real, whole
-from verify_rates.solvers._own import called, reads, vectors
 from verify_rates.solvers._specs import read_value, split_spec, type_of_option
-from verify_rates.solvers._traced.outside import fingerprint
+from verify_rates.solvers._tracing.side_effects import fingerprint
+from verify_rates.solvers._user_errors import called, reads, vectors
 from verify_rates.solvers.compressors import blocks as blocks  # registers them
 from verify_rates.solvers.compressors import common as common  # registers them
 from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay, two_way
@@ -32,7 +32,7 @@ from verify_rates.solvers.oracle import Compressor
 
 with later():
     from verify_rates.solvers._kernels import signatures
-    from verify_rates.solvers._kernels.own_kernels import compiled, fixed
+    from verify_rates.solvers._kernels.user_kernels import compiled, fixed
 
 # --- a compressor of one's own ---------------------------------------------------------------------------------------
 

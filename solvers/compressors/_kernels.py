@@ -10,7 +10,7 @@ from numba import njit
 
 from verify_rates.solvers._chunks import largest_divisor, sampled_selection
 from verify_rates.solvers._kernels.bits import BLOCK, bits_of, dot, floats, halves
-from verify_rates.solvers._kernels.kept import _part, kept
+from verify_rates.solvers._kernels.kernel_cache import _part, kept
 from verify_rates.solvers._kernels.sorting import ENTRIES, LANES, RANKS, largest_keys
 
 FLOAT_BITS = 32.0  # payload of one number

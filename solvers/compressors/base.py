@@ -11,7 +11,7 @@ from typing import ClassVar
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 
 with later():

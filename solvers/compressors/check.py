@@ -11,9 +11,9 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.plain import Plain
+from verify_rates._support.plain_data import Plain
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._own import repeats, shown
+from verify_rates.solvers._user_errors import repeats, shown
 from verify_rates.solvers.compressors import get_compressor
 
 LEVEL = 1e-6  # probability of accusing a compressor that keeps its word, all tests of one call together

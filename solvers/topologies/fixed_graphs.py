@@ -13,8 +13,8 @@ import networkx as nx
 import numpy as np
 
 from verify_rates.errors import UsageError, nearest
-from verify_rates.solvers._own import called
 from verify_rates.solvers._specs import read_value, split_spec, type_of_option
+from verify_rates.solvers._user_errors import called
 from verify_rates.solvers.topologies._weights import given_matrix, matrix_on_edges, warn_of_unused_weights
 
 RTOL_MATRIX = 1e-12  # symmetry and row sums: n roundings of entries of size 1, n up to some thousands

@@ -13,7 +13,7 @@ from typing import Any, NoReturn
 import networkx as nx
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.topologies._weights import adds_up_to_one

@@ -5,15 +5,15 @@ from typing import Any
 from verify_rates._browse.listing import catalogue as catalogue
 from verify_rates._browse.listing import show as show
 from verify_rates._compare.call import compare as compare
-from verify_rates._guaranteed.curves import guarantee as guarantee
+from verify_rates._guarantees.curves import guarantee as guarantee
+from verify_rates._pages.page_writer import write_pages as write_pages
 from verify_rates._pages.report import write_html as write_html
-from verify_rates._pages.write import write_pages as write_pages
 from verify_rates._plots.files import figures as figures
 from verify_rates._sweeps import sweep as sweep
 from verify_rates.checks._pipeline import check as check
-from verify_rates.checks._programs.running.functions import norm as norm
-from verify_rates.checks._programs.running.functions import sq as sq
-from verify_rates.checks._programs.theorem import theorem as theorem
+from verify_rates.checks._theorem_functions.execution.functions import norm as norm
+from verify_rates.checks._theorem_functions.execution.functions import sq as sq
+from verify_rates.checks._theorem_functions.theorem import theorem as theorem
 from verify_rates.checks.reports.witness import replay as replay
 from verify_rates.errors import Unsupported as Unsupported
 from verify_rates.errors import UsageError as UsageError
@@ -22,17 +22,17 @@ from verify_rates.problems._torch.problem import torch_problem as torch_problem
 from verify_rates.problems.checks import check_constants as check_constants
 from verify_rates.problems.custom import make_problem as make_problem
 from verify_rates.problems.local import on_ball as on_ball
-from verify_rates.proofs_check._writers.guess import guess_closed_form as guess_closed_form
+from verify_rates.proofs_check._writers.formula_fit import guess_closed_form as guess_closed_form
 from verify_rates.proofs_check.lean.prove import prove_certificate as prove_certificate
 from verify_rates.proofs_check.lean.source import Theorem
+from verify_rates.solvers._conformance.adapters import in_processes as in_processes
+from verify_rates.solvers._conformance.adapters import with_clients as with_clients
+from verify_rates.solvers._conformance.conformance import Conformance
 from verify_rates.solvers._engine.history import History
-from verify_rates.solvers._operators.built_in import add_noise as add_noise
-from verify_rates.solvers._operators.built_in import robust_mean as robust_mean
-from verify_rates.solvers._operators.declared import Operator as Operator
+from verify_rates.solvers._operators.builtin_operators import add_noise as add_noise
+from verify_rates.solvers._operators.builtin_operators import robust_mean as robust_mean
+from verify_rates.solvers._operators.declaration import Operator as Operator
 from verify_rates.solvers._operators.trials import check_operator as check_operator
-from verify_rates.solvers._readers.adapters import in_processes as in_processes
-from verify_rates.solvers._readers.adapters import with_clients as with_clients
-from verify_rates.solvers._readers.conformance import Conformance
 from verify_rates.solvers.compressors import compressor as compressor
 from verify_rates.solvers.compressors.check import check_compressor as check_compressor
 from verify_rates.solvers.method import Method
@@ -98,24 +98,23 @@ from verify_rates.solvers.words import times as times
 from verify_rates.solvers.words import total as total
 from verify_rates.solvers.words import tree_mean as tree_mean
 from verify_rates.solvers.words import uneven_grad as uneven_grad
-from verify_rates.theory._choose.options import Decision
-from verify_rates.theory._choose.tune import Tuned
-from verify_rates.theory._inputs.measured import fit as fit
-from verify_rates.theory._inputs.measured import read_links as read_links
-from verify_rates.theory._inputs.measured import read_model as read_model
-from verify_rates.theory._inputs.profiles import read_profile as read_profile
-from verify_rates.theory._inputs.traces import outage as outage
-from verify_rates.theory._inputs.traces import read_trace as read_trace
-from verify_rates.theory._inputs.traces import write_trace as write_trace
 from verify_rates.theory._lyapunov.ef21_groups import ef21_cubic as ef21_cubic
 from verify_rates.theory._lyapunov.ef21_groups import ef21_groups as ef21_groups
 from verify_rates.theory._lyapunov.noiseless.contraction import Contraction
 from verify_rates.theory._lyapunov.noiseless.neighbourhood import Neighbourhood
 from verify_rates.theory._lyapunov.noiseless.sublinear import Sublinear
 from verify_rates.theory._lyapunov.rate_result import Rate
-from verify_rates.theory._own_terms import make_term as make_term
+from verify_rates.theory._measurements.link_fit import fit as fit
+from verify_rates.theory._measurements.link_fit import read_links as read_links
+from verify_rates.theory._measurements.link_fit import read_model as read_model
+from verify_rates.theory._measurements.profiles import read_profile as read_profile
+from verify_rates.theory._measurements.traces import outage as outage
+from verify_rates.theory._measurements.traces import read_trace as read_trace
+from verify_rates.theory._measurements.traces import write_trace as write_trace
+from verify_rates.theory._planning.options import Decision
+from verify_rates.theory._planning.tune import Tuned
 from verify_rates.theory._quadratic.transfer import quadratic as quadratic
-from verify_rates.theory._symbolic.interpreters.initial import Fall as Fall
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Fall as Fall
 from verify_rates.theory._timeline.coins import Expected
 from verify_rates.theory._timeline.collectives import CollectiveTime
 from verify_rates.theory._timeline.collectives import collective_table as collective_table
@@ -124,6 +123,7 @@ from verify_rates.theory._timeline.pipelines import pipeline as pipeline
 from verify_rates.theory._timeline.stragglers import Stragglers
 from verify_rates.theory._timeline.traffic import Traffic
 from verify_rates.theory._typeset.setting import rule_latex as rule_latex
+from verify_rates.theory._user_terms import make_term as make_term
 from verify_rates.theory._worst_case.potentials import Potential
 from verify_rates.theory._worst_case.result import WorstCase
 from verify_rates.theory.claims import Claim as Claim

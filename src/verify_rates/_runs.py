@@ -9,17 +9,17 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine import run
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.plan import SHORTEST_RING
-from verify_rates.solvers._inferred import LONGEST, period_of
 from verify_rates.solvers._models import compressors_on, method_on
 from verify_rates.solvers._sampling import with_sampled_means
+from verify_rates.solvers._start_and_rounds import LONGEST, period_of
 from verify_rates.solvers._tensors import shapes_of
-from verify_rates.solvers._traced.clock import clock_of
-from verify_rates.solvers._traced.messages import passing_queues
+from verify_rates.solvers._tracing.messages import passing_queues
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.compressors import _of_each_link, get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.measures import MEASURES
@@ -33,8 +33,8 @@ from verify_rates.theory._timeline.warm_up import messages_by_step
 
 with later():
     from verify_rates.problems._data import datasets as data
-    from verify_rates.problems._data.sharded import Sharded
-    from verify_rates.problems._known import unknown
+    from verify_rates.problems._data.sharded_problem import Sharded
+    from verify_rates.problems._known_constants import unknown
 
 REPEATED = ("seeds", "seed", "dtype", "jobs", "sampled", "delays")  # arguments that a repeated run keeps
 

@@ -18,21 +18,21 @@ from joblib import cpu_count
 import verify_rates
 from verify_rates._arguments import userfile
 from verify_rates._arguments.values import CLASSES, OF_THE_PROBLEM, number
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing, shown
-from verify_rates._work.kept import Kept
-from verify_rates._work.shared import shared_out
-from verify_rates._work.stamps import loaded_files, names_in, own_functions, stamp_of
+from verify_rates._work.fingerprints import loaded_files, names_in, own_functions, stamp_of
+from verify_rates._work.process_pool import shared_out
+from verify_rates._work.result_cache import Kept
 from verify_rates.checks._processes import DIFFERS, KILLED, optional
 from verify_rates.checks.reports._store import self_contained
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
 from verify_rates.solvers._specs import comma_parts, option
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.solvers.oracle import Oracle
-from verify_rates.theory._letters.told import UNCHECKED
+from verify_rates.theory._notation.result_base import UNCHECKED
 
 with later():
-    from verify_rates.problems._identity import fingerprint_of
+    from verify_rates.problems._digest import fingerprint_of
     from verify_rates.problems.base import FAMILIES
     from verify_rates.theory._lyapunov.schedules import answer as scheduled
 

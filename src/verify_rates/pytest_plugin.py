@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 
 with later():
     from verify_rates._arguments.userfile import load
     from verify_rates.checks import _pipeline as pipeline
     from verify_rates.checks._base.verdicts import Verdict
-    from verify_rates.checks._programs.theorem import collect_theorems
+    from verify_rates.checks._theorem_functions.theorem import collect_theorems
     from verify_rates.checks.reports.report import Report, tightness
     from verify_rates.theory.claims import collect
 

@@ -10,7 +10,7 @@ from functools import cached_property
 
 import numpy as np
 
-from verify_rates.checks._attacks.chosen import on_faces
+from verify_rates.checks._attacks.default_points import on_faces
 from verify_rates.checks._attacks.faces.terms import testable_faces
 from verify_rates.checks._attacks.points.arenas import Arena, arenas
 from verify_rates.checks._attacks.points.domain import Range

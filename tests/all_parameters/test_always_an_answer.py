@@ -6,8 +6,8 @@ import pytest
 from published import ASKED, Momentum, published
 
 import verify_rates as vr
-from verify_rates.theory._formulas.field import OutOfTime
-from verify_rates.theory._formulas.formula import Formula, Standing
+from verify_rates.theory._closed_forms.field import OutOfTime
+from verify_rates.theory._closed_forms.formula import Formula, Standing
 from verify_rates.theory._lyapunov import rate_result
 from verify_rates.theory._lyapunov.find_theorem import parameters, search
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof

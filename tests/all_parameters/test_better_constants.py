@@ -10,9 +10,9 @@ from published import ASKED
 import verify_rates as vr
 from verify_rates.proofs_check._writers.theorems import Refused, certificate_of
 from verify_rates.theory._lyapunov.find_theorem import constants, search
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, try_to_prove
 from verify_rates.theory._lyapunov.find_theorem.stages import first_template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock
 from verify_rates.theory._lyapunov.prove_theorem.complexity import LIMIT, PROGRESS, complexity_terms, mean_powers
 from verify_rates.theory._lyapunov.prove_theorem.exponents import best_cut, from_all_points, from_faces
 from verify_rates.theory._lyapunov.prove_theorem.parametric_sdp import Scales

@@ -14,7 +14,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.checks._by_theorem.assumptions import Claimed, Sizes, not_implied
 from verify_rates.checks._by_theorem.budget import VARIABLE
-from verify_rates.checks._by_theorem.reading import read
+from verify_rates.checks._by_theorem.claim_as_rate import read
 from verify_rates.checks._by_theorem.scope import Source, kept_of, scope_of
 from verify_rates.checks._by_theorem.signs import GAMMA, Condition, keep_below, polynomial_conditions
 from verify_rates.checks._pipeline import mutated

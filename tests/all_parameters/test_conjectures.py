@@ -16,8 +16,8 @@ from verify_rates.theory._lyapunov.find_theorem import search
 from verify_rates.theory._lyapunov.state_theorem import parabolas
 from verify_rates.theory._lyapunov.state_theorem.attack import TERM, Attack
 from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial
-from verify_rates.theory._lyapunov.state_theorem.read_back import read_theorem
 from verify_rates.theory._lyapunov.state_theorem.shortcomings import BY_G2, why_empty
+from verify_rates.theory._lyapunov.state_theorem.text_parser import read_theorem
 
 AMPLE = 600
 SGD = "C F0/(gamma k) + C gamma L sigma2/n"

@@ -14,7 +14,7 @@ from verify_rates.proofs_check._checker.formats import migrated
 from verify_rates.proofs_check._writers.theorems import with_decreasing_steps
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
-from verify_rates.theory._lyapunov.state_theorem.read_back import DECREASING, value_of
+from verify_rates.theory._lyapunov.state_theorem.text_parser import DECREASING, value_of
 from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
 from verify_rates.theory._lyapunov.stored import stored_theorem
 

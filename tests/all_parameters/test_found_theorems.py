@@ -13,7 +13,7 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.proofs_check._writers.stating import expression
+from verify_rates.proofs_check._writers.theorem_fields import expression
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.theory._lyapunov.find_theorem import search
 from verify_rates.theory._lyapunov.prove_theorem.statement import symbol

@@ -5,9 +5,9 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates.theory._formulas import work
+from verify_rates.theory._closed_forms import work_budget
 from verify_rates.theory._lyapunov.find_theorem import most_parameters, stages
-from verify_rates.theory._lyapunov.find_theorem.clock import GAVE_UP, Clock
+from verify_rates.theory._lyapunov.find_theorem.time_budget import GAVE_UP, Clock
 
 NOISY = {"functions": "smooth", "sigma2": 1, "n": 1}
 
@@ -18,12 +18,12 @@ def letters_of(formula):
 
 
 def use_up(clock):
-    work.count(round(clock.seconds * work.SECOND))
+    work_budget.count(round(clock.seconds * work_budget.SECOND))
 
 
 def test_sharpening_takes_no_time_from_a_further_letter():
     clock = Clock(60)
-    work.count(10 * work.SECOND)
+    work_budget.count(10 * work_budget.SECOND)
     use_up(clock.for_sharpening())
     assert (clock.left, clock.for_widening().left) == (0, 50)
 

@@ -9,10 +9,10 @@ import sympy as sp
 from published import ASKED
 
 import verify_rates as vr
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock
 from verify_rates.theory._lyapunov.find_theorem.lower_floor import lower_floor
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, conjecture_and_prove
 from verify_rates.theory._lyapunov.find_theorem.stages import first_template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock
 from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
 from verify_rates.theory._lyapunov.prove_theorem.matrices import ALL_FEATURES, ProofForm
 from verify_rates.theory._lyapunov.prove_theorem.statement import Parameter, Range, symbol

@@ -8,7 +8,7 @@ import pytest
 from late_and_local import Late, Local, Models, Momentum, found
 
 import verify_rates as vr
-from verify_rates.theory._formulas.formula import Standing
+from verify_rates.theory._closed_forms.formula import Standing
 from verify_rates.theory._lyapunov.find_theorem import search
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
 from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula, formula_from

@@ -20,7 +20,7 @@ from verify_rates.theory._lyapunov.state_theorem.answer import FalseTheorem
 from verify_rates.theory._lyapunov.state_theorem.attack import KNOWN, Attack
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
 from verify_rates.theory._lyapunov.state_theorem.parabolas import Compressor, Instance, Moments, Source
-from verify_rates.theory._lyapunov.state_theorem.read_back import printed_in, value_of
+from verify_rates.theory._lyapunov.state_theorem.text_parser import printed_in, value_of
 from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
 from verify_rates.theory._symbolic.assumptions.open_setting import by_arguments
 from verify_rates.theory._symbolic.assumptions.table import CONSTANTS

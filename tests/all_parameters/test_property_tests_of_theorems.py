@@ -6,10 +6,10 @@ import pytest
 from hypothesis import HealthCheck, Phase, given, settings
 
 import verify_rates as vr
-from verify_rates.checks._attacks.growth.compared import claim_of_law
+from verify_rates.checks._attacks.growth.comparison_claims import claim_of_law
 from verify_rates.testing import assert_holds, cases
 from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
-from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
 
 RUNS = "runs on quadratic"
 

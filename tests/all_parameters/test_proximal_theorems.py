@@ -11,7 +11,7 @@ import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
-from verify_rates.theory._lyapunov.state_theorem.read_back import read_theorem, value_of
+from verify_rates.theory._lyapunov.state_theorem.text_parser import read_theorem, value_of
 
 pytestmark = pytest.mark.slow
 STRONG, CONVEX = "f: smooth_strongly_convex(mu=0.1) + h: convex", "f: smooth_convex + h: indicator"

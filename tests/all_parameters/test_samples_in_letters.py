@@ -14,7 +14,7 @@ from test_theorem_certificates import sealed
 from with_tex import compiled
 
 import verify_rates as vr
-from verify_rates.checks._by_theorem.reading import read
+from verify_rates.checks._by_theorem.claim_as_rate import read
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check.checker import Refused

@@ -7,11 +7,11 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.theory._formulas import field
-from verify_rates.theory._formulas import work as _work
-from verify_rates.theory._formulas.formula import Formula, Standing
+from verify_rates.theory._closed_forms import field
+from verify_rates.theory._closed_forms import work_budget as _work
+from verify_rates.theory._closed_forms.formula import Formula, Standing
 from verify_rates.theory._lyapunov import rate_result
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock, Stage
 
 SGD = "rate gd gamma=0.1 --mu 0.1 --sigma2 1 --workers 1 --formula"
 NOISY = {"functions": "smooth", "sigma2": 1, "n": 1}

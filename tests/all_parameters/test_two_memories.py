@@ -10,7 +10,7 @@ from published import COMPRESSED, STRONG, Estimates, published
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.theory._lyapunov.state_theorem.read_back import read_theorem, value_of
+from verify_rates.theory._lyapunov.state_theorem.text_parser import read_theorem, value_of
 
 pytestmark = pytest.mark.slow
 AMPLE = 600  # seconds; no stage is cut short

@@ -16,7 +16,7 @@ from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.checks._pipeline import check
 from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.errors import UsageError
-from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._notation.numbers import number
 from verify_rates.theory.claims import Claim, Setting, claims, product
 from verify_rates.theory.protocols.evidence import Found
 

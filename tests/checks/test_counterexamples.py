@@ -10,7 +10,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates.checks.reports._counterexamples import written
+from verify_rates.checks.reports._counterexamples import text_and_script
 from verify_rates.checks.reports.witness import stored_with_claim
 from verify_rates.cli import main
 from verify_rates.solvers.method import REGISTRY
@@ -220,7 +220,7 @@ def test_a_witness_that_states_its_claim_is_replayed_without_the_file(tmp_path):
 def test_a_long_script_says_so_before_it_runs(monkeypatch, tmp_path):
     result = refuted(CLAIMS["a worst case"])
     assert "Running" not in result.script()
-    monkeypatch.setattr(written, "LONG_RUN", 2)
+    monkeypatch.setattr(text_and_script, "LONG_RUN", 2)
     assert ran(result.script(), tmp_path).stderr.startswith("Running 2 steps")
 
 

@@ -15,8 +15,8 @@ from verify_rates.checks._attacks.growth.search import search_claim
 from verify_rates.checks._attacks.growth.space import Space
 from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
-from verify_rates.theory._seconds.claimed import law_of_claim
-from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory._time_complexity.claim_law import law_of_claim
+from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
 
 sys.path.append(str(Path(__file__).parents[1] / "compare"))
 from planted import FAULTS, UNSEEN

@@ -9,7 +9,7 @@ import verify_rates as vr
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.checks._by_runs.runs import problem_of, recipe
-from verify_rates.checks._by_theorem.reading import read
+from verify_rates.checks._by_theorem.claim_as_rate import read
 
 NONCONVEX = {"measure": GRADIENT, "take": "mean", "setting": each("smooth", n=1)}
 

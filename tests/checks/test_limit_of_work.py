@@ -3,7 +3,7 @@
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks._base import allowance
+from verify_rates.checks._base import work_budget
 from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.checks._by_theorem import scope
 from verify_rates.checks._by_worst_case import guard
@@ -31,24 +31,24 @@ def broken(*_):
     ],
 )
 def test_a_true_claim_does_not_pass_if_its_search_is_cut_short(fields, monkeypatch):
-    monkeypatch.setitem(allowance.SECONDS, "quick", 0.3)
+    monkeypatch.setitem(work_budget.SECONDS, "quick", 0.3)
     report = checked(**fields)
     assert report["mine.1"].verdict is Verdict.INCONCLUSIVE
-    assert str(report).startswith(f"INCONCLUSIVE  mine.1: {allowance.CUT_SHORT}")
+    assert str(report).startswith(f"INCONCLUSIVE  mine.1: {work_budget.CUT_SHORT}")
     assert "--suite full" in str(report)
     assert "cut short" in report.details()
 
 
 @pytest.mark.exhaustive
 def test_the_search_is_cut_at_the_same_run_each_time(monkeypatch):
-    monkeypatch.setitem(allowance.SECONDS, "quick", 0.3)
+    monkeypatch.setitem(work_budget.SECONDS, "quick", 0.3)
     first, second = (checked(**TRUE)["mine.1"].tested["runs"] for _ in range(2))
     assert first == second > 0
 
 
 @pytest.mark.exhaustive
 def test_a_counterexample_stands_if_the_work_ends_after_it(monkeypatch):
-    monkeypatch.setitem(allowance.SECONDS, "quick", 0.5)
+    monkeypatch.setitem(work_budget.SECONDS, "quick", 0.5)
     result = checked(bound="2*F0/(gamma*N) + gamma*L*sigma2/sampled", when=("gamma <= 1/L",))["mine.1"]
     assert result.verdict is Verdict.REFUTED
     assert not result.question

@@ -11,12 +11,12 @@ import pytest
 
 import verify_rates as vr
 from verify_rates import testing
-from verify_rates.checks._base.bowls import Bowl, Plane
+from verify_rates.checks._base.plane_functions import Bowl, Plane
 from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.checks._by_runs.parabolas import check_parabolas
 from verify_rates.checks._by_runs.plane.check import check_plane
 from verify_rates.theory._quadratic.parabolas import Parabolas
-from verify_rates.theory._seconds.claimed import law_of_claim
+from verify_rates.theory._time_complexity.claim_law import law_of_claim
 
 
 class State(NamedTuple):

@@ -14,8 +14,8 @@ from verify_rates.checks._attacks.attack import attack
 from verify_rates.checks._attacks.faces.terms import take_turn
 from verify_rates.checks._attacks.faces.terms import testable_faces as faces_of
 from verify_rates.checks._attacks.points.arenas import NoisyWorkers
+from verify_rates.checks._attacks.points.point_trials import candidates, tried
 from verify_rates.checks._attacks.points.record import Front
-from verify_rates.checks._attacks.points.tried import candidates, tried
 from verify_rates.checks._base.verdicts import Verdict, outcome
 from verify_rates.checks._by_runs import signs
 from verify_rates.checks._by_runs.parabolas import check_parabolas
@@ -25,11 +25,11 @@ from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._quadratic.halves import enclose
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run, sample, scout
 from verify_rates.theory._quadratic.radius import radius_of
 from verify_rates.theory._quadratic.spans import rounds_of_run
 from verify_rates.theory._quadratic.transfer import quadratic
+from verify_rates.theory._quadratic.two_group_moments import enclose
 from verify_rates.theory.claims import claims
 
 NO_SAMPLING = "F0/(gamma*N) + L*gamma*sigma2/(p*n) + L**2*gamma**2*H*sigma2 + L**2*gamma**2*H**2*zeta2_sup"

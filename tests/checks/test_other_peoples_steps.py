@@ -13,9 +13,9 @@ from verify_rates.checks._attacks.growth.coverage import Coverage
 from verify_rates.checks._attacks.growth.evaluator import Evaluator as ExactEvaluator
 from verify_rates.checks._attacks.growth.finding import Finding
 from verify_rates.checks._attacks.growth.formulas import expand_terms
-from verify_rates.checks._attacks.quantified.check import _Game
-from verify_rates.checks._attacks.reading import OrderReading
-from verify_rates.checks._attacks.small_problems import joined
+from verify_rates.checks._attacks.order_semantics import OrderReading
+from verify_rates.checks._attacks.quantifiers.check import _Game
+from verify_rates.checks._attacks.small_problems import joint_finding
 from verify_rates.checks._attacks.small_problems.evaluator import Evaluator
 from verify_rates.checks._attacks.small_problems.search import _Search
 from verify_rates.checks._attacks.worst_cases import usual_points
@@ -109,8 +109,8 @@ def test_small_problems_pay_for_a_loop_and_refuse_an_endless_one(looping):
 @pytest.mark.parametrize(("when", "left_out"), [((), ["E above 64"]), (("E <= 64",), [])])
 def test_a_pass_names_the_loops_that_were_not_tried(looping, monkeypatch, when, left_out):
     coverage = Coverage(ranges={"E": (1, 64)}, runs=9, notices_damage=True)
-    monkeypatch.setattr(joined, "search_claim", lambda *_, **__: Finding("consistent", "", "", coverage))
-    assert joined.search_all_problems(claim(looping, when=when), seed=0).coverage.not_tried == left_out
+    monkeypatch.setattr(joint_finding, "search_claim", lambda *_, **__: Finding("consistent", "", "", coverage))
+    assert joint_finding.search_all_problems(claim(looping, when=when), seed=0).coverage.not_tried == left_out
 
 
 def test_a_bound_in_n_alone_hides_the_length_of_a_loop(looping):

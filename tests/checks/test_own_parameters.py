@@ -6,7 +6,7 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks._by_theorem.reading import read
+from verify_rates.checks._by_theorem.claim_as_rate import read
 from verify_rates.checks._by_theorem.scope import Source, scope_of
 from verify_rates.checks.reports.witness import stored, stored_with_claim
 from verify_rates.solvers.method import REGISTRY

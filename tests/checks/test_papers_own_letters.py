@@ -14,7 +14,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates import testing
-from verify_rates._pages.words import formula_rows, letters_as_typed
+from verify_rates._pages.claim_markdown import formula_rows, letters_as_typed
 from verify_rates.checks._attacks.faces.face import faces_of
 from verify_rates.checks._attacks.points.arenas import Exact, arenas
 from verify_rates.checks._base.ties import require_ties
@@ -22,8 +22,8 @@ from verify_rates.checks._by_runs.parabolas import check_parabolas
 from verify_rates.errors import UsageError
 from verify_rates.solvers.measures import consensus_error, distance
 from verify_rates.solvers.method import REGISTRY, get_method
-from verify_rates.theory._quadratic.halves import enclose
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run, sample
+from verify_rates.theory._quadratic.two_group_moments import enclose
 from verify_rates.theory.claims import claims
 
 NOISY = vr.Setting(functions="smooth", noise=True, per_worker=True)

@@ -22,7 +22,7 @@ from verify_rates.checks.reports._store import Store, from_json, key
 from verify_rates.checks.reports.report import EXIT_MEANING, Report, schema
 from verify_rates.checks.reports.result import Result
 from verify_rates.errors import UsageError
-from verify_rates.solvers._kernels.cache import root as cache_folder
+from verify_rates.solvers._kernels.cache_keys import root as cache_folder
 from verify_rates.theory.claims import Claim
 
 

@@ -11,10 +11,10 @@ from screen import assert_fits_a_screen
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.theory._choose import decision
-from verify_rates.theory._choose.pace import Network
-from verify_rates.theory._choose.rows import baseline
-from verify_rates.theory._choose.utilisation import utilisation
+from verify_rates.theory._planning import decision
+from verify_rates.theory._planning.rows import baseline
+from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.utilisation import utilisation
 
 REGIONS = Path(__file__).parents[1] / "data" / "networks" / "cloud_regions.csv"
 MODEL = ["--size", "7B:bf16", "--compute", "2.5s"]

@@ -6,9 +6,9 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.theory._choose import decision
-from verify_rates.theory._choose.pace import Network
-from verify_rates.theory._choose.rows import Compression, baseline, built_in
+from verify_rates.theory._planning import decision
+from verify_rates.theory._planning.rows import Compression, baseline, built_in
+from verify_rates.theory._planning.step_times import Network
 
 LINK = {"latency": 20, "bandwidth": "1Gbit/s", "size": "1MB"}
 CLASS = {"n": 4, "mu": 0.3, "zeta2_star": 1, "target": 0.01}

@@ -8,8 +8,8 @@ import pytest
 from verify_rates import simulate
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.theory._choose.closed_loop import Course, Rule
-from verify_rates.theory._inputs.traces import Trace, markov, read_trace
+from verify_rates.theory._measurements.traces import Trace, markov, read_trace
+from verify_rates.theory._planning.closed_loop import Course, Rule
 from verify_rates.theory._timeline.networks import along
 from verify_rates.theory.closed_loop import compare, deco, fixed, run_loop
 

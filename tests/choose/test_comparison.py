@@ -17,12 +17,12 @@ from verify_rates._arguments.userfile import forget
 from verify_rates._plots.decision import decision_figure
 from verify_rates.cli import main
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.theory._choose import decision, rows
-from verify_rates.theory._choose.decision import Task
-from verify_rates.theory._choose.options import COLUMNS, Decision, Option, _Setting
-from verify_rates.theory._choose.pace import Network
-from verify_rates.theory._choose.rows import Compression, baseline, built_in, joining
-from verify_rates.theory._choose.utilisation import Exchange, Utilisation, utilisation
+from verify_rates.theory._planning import decision, rows
+from verify_rates.theory._planning.decision import Task
+from verify_rates.theory._planning.options import COLUMNS, Decision, Option, _Setting
+from verify_rates.theory._planning.rows import Compression, baseline, built_in, joining
+from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.utilisation import Exchange, Utilisation, utilisation
 
 REGIONS = Path(__file__).parents[1] / "data" / "networks" / "cloud_regions.csv"
 CLASS = {"n": 4, "mu": 0.3, "zeta2_star": 0.1}  # with sigma2 = 1, as hard runs have it

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 import verify_rates as vr
-from verify_rates.theory._choose.guarantee import distances  # retired
+from verify_rates.theory._planning.guarantee import distances  # retired
 
 ROOT = Path(__file__).parents[2]
 SOLVER = 1e-6  # relative accuracy of a worst case

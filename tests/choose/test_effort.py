@@ -7,13 +7,13 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers._kinds import _kind_of_step
+from verify_rates.solvers._step_inspection import _kind_of_step
 from verify_rates.solvers.method import REGISTRY, get_method
-from verify_rates.theory._choose import guarantee as search
-from verify_rates.theory._choose.decision import Task
-from verify_rates.theory._choose.forecast import Constants, forecast
-from verify_rates.theory._choose.rows import joining
 from verify_rates.theory._lyapunov.proof.rate_inequality import RateInequality
+from verify_rates.theory._planning import guarantee as search
+from verify_rates.theory._planning.decision import Task
+from verify_rates.theory._planning.forecast import Constants, forecast
+from verify_rates.theory._planning.rows import joining
 from verify_rates.theory._quadratic.transfer import quadratic
 
 

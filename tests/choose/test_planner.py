@@ -13,12 +13,12 @@ from click.testing import CliRunner
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory._choose import planner
-from verify_rates.theory._choose.choice import UNREACHED, Choice
-from verify_rates.theory._choose.planner import OBJECTIVES, plan, steps_needed
-from verify_rates.theory._letters.numbers import number
-from verify_rates.theory._letters.symbols import parse
-from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._notation.numbers import number
+from verify_rates.theory._notation.symbols import parse
+from verify_rates.theory._planning import planner
+from verify_rates.theory._planning.choice import UNREACHED, Choice
+from verify_rates.theory._planning.planner import OBJECTIVES, plan, steps_needed
+from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline import timeline
 from verify_rates.theory.claims import claims
 

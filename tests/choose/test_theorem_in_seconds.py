@@ -8,11 +8,11 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates._guaranteed.laws import law_for
+from verify_rates._guarantees.laws import law_for
 from verify_rates.cli import main
-from verify_rates.theory._seconds.answer import InSeconds
-from verify_rates.theory._seconds.law import Law
-from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._time_complexity.answer import InSeconds
+from verify_rates.theory._time_complexity.law import Law
+from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory.papers import deco
 
 LINK = {"compute": 0.01, "latency": 0.1, "bandwidth": 1e10, "size": 5e7, "n": 4}

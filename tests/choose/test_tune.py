@@ -8,8 +8,8 @@ import math
 import pytest
 
 from verify_rates.errors import UsageError
-from verify_rates.theory._choose.tune import tune
 from verify_rates.theory._lyapunov.contraction import contraction
+from verify_rates.theory._planning.tune import tune
 from verify_rates.theory._worst_case.solve import worst_case
 
 # What callers are promised of parameters and of values, relatively;
@@ -151,7 +151,7 @@ def test_the_search_goes_on_where_doubles_fail():
 def test_simplexes_take_over_from_a_search_that_is_stuck(monkeypatch):
     given = {"steps": 2, "over": ("gamma", "beta"), "n": 1}
     found = tune("heavy_ball", **given)
-    monkeypatch.setattr("verify_rates.theory._choose.local.MOST_MOVES", 0)
+    monkeypatch.setattr("verify_rates.theory._planning.local_search.MOST_MOVES", 0)
     assert tune("heavy_ball", **given).value == pytest.approx(found.value, rel=RTOL)
 
 

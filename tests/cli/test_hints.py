@@ -169,7 +169,7 @@ def test_a_low_rank_message_has_the_same_shape_in_every_number_type():
 def test_a_wide_interval_names_the_next_step():
     from dataclasses import replace
 
-    from verify_rates.cli._common.meanings import explained
+    from verify_rates.cli._common.row_legends import explained
 
     found = vr.contraction("gd", {"gamma": 1}, mu=0.1)
     assert (

@@ -22,10 +22,10 @@ from verify_rates.checks.reports.result import Result
 from verify_rates.cli import main
 from verify_rates.cli._front import SECTIONS
 from verify_rates.solvers.method import REGISTRY
-from verify_rates.theory._choose import decision, rows
-from verify_rates.theory._letters.told import ROOM
-from verify_rates.theory._lyapunov.state_theorem.short import on_one_screen
+from verify_rates.theory._lyapunov.state_theorem.short_answer import on_one_screen
 from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
+from verify_rates.theory._notation.result_base import ROOM
+from verify_rates.theory._planning import decision, rows
 
 LINK = "--latency 80ms --bandwidth 2Gbit/s --size 7B:bf16 --compute 2.5s"
 NOISY = "--sigma2 1 --workers 4"

@@ -18,7 +18,7 @@ from waiting import HUNG
 
 import verify_rates as vr
 from verify_rates.problems._data.datasets import get_data
-from verify_rates.solvers._kernels import cache
+from verify_rates.solvers._kernels import cache_keys
 
 ROOT = Path(__file__).parents[2]
 LIBSVM = b"1 1:2 2:1\n-1 2:-1\n"
@@ -50,7 +50,7 @@ def test_a_system_without_processor_affinity(monkeypatch):
 @pytest.mark.slow
 def test_an_unusable_cache_is_replaced_by_a_private_folder_until_the_end(tmp_path):
     (tmp_path / "file").touch()
-    code = "from verify_rates.solvers._kernels.cache import root; print(root(), oct(root().stat().st_mode))"
+    code = "from verify_rates.solvers._kernels.cache_keys import root; print(root(), oct(root().stat().st_mode))"
     done = output(sys.executable, "-c", code, env={"VERIFY_RATES_CACHE": str(tmp_path / "file" / "cache")})
     folder, mode = done.stdout.split()
     assert done.stderr.count("without a cache") == 1 and mode.endswith("700") and not Path(folder).exists()
@@ -59,14 +59,14 @@ def test_an_unusable_cache_is_replaced_by_a_private_folder_until_the_end(tmp_pat
 def test_no_home_folder(tmp_path, monkeypatch, caplog):
     monkeypatch.setattr(os, "environ", {"VERIFY_RATES_CACHE": str(tmp_path)})
     monkeypatch.setattr(pwd, "getpwuid", {}.__getitem__)
-    assert cache.root() == tmp_path
+    assert cache_keys.root() == tmp_path
     monkeypatch.setattr(os, "environ", {})
-    assert cache.root().is_dir() and "no home folder" in caplog.text
+    assert cache_keys.root().is_dir() and "no home folder" in caplog.text
 
 
 def test_a_relative_xdg_folder_is_ignored(tmp_path, monkeypatch):
     monkeypatch.setattr(os, "environ", {"HOME": str(tmp_path), "XDG_CACHE_HOME": "relative"})
-    assert cache.root() == tmp_path / ".cache" / "verify-rates"
+    assert cache_keys.root() == tmp_path / ".cache" / "verify-rates"
 
 
 @pytest.mark.slow

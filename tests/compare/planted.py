@@ -4,7 +4,7 @@ from typing import NamedTuple
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-from verify_rates.theory._seconds.law import Law
+from verify_rates.theory._time_complexity.law import Law
 
 TRUE = {
     ("dd_ef_sgd", True): (

@@ -10,7 +10,7 @@ from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.theory.promises import Promise, measure_excess
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._seconds.claimed import law_of_claim
+from verify_rates.theory._time_complexity.claim_law import law_of_claim
 from verify_rates.theory.claims import claims
 
 UNIT = {"L": 1, "F0": 1, "sigma2": 0}

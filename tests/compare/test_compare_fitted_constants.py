@@ -17,13 +17,13 @@ from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.special_case import find_sgd_case
 from verify_rates._compare.theory.band import FITTED
 from verify_rates._compare.theory.bounds import find_bound
-from verify_rates._compare.theory.fitted import Fitter
+from verify_rates._compare.theory.fitted_constants import Fitter
 from verify_rates._compare.theory.worst_case import WorstCase
-from verify_rates._work.kept import Kept
+from verify_rates._work.result_cache import Kept
 from verify_rates.problems import get_problem
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory._lyapunov import gate
-from verify_rates.theory._lyapunov.refitted import refitted
+from verify_rates.theory._lyapunov import checker_gate
+from verify_rates.theory._lyapunov.fitted_constants import refitted
 from verify_rates.theory._lyapunov.stored import stored_theorem
 
 pytestmark = pytest.mark.slow
@@ -121,7 +121,7 @@ def test_a_fit_that_the_checker_refuses_leaves_the_theorem_as_it_is(monkeypatch)
     def refusing(_):
         raise Refused("planted")
 
-    monkeypatch.setattr(gate, "accepted", refusing)
+    monkeypatch.setattr(checker_gate, "accepted", refusing)
     bounded = find_bound(Experiment.of(read_entry("gd"), task_of(False), PLAN), [])
     worst_case = WorstCase(bounded)
     bound, _ = best_on(PLAN.links[0], bounded, worst_case)

@@ -8,7 +8,7 @@ import pytest
 import verify_rates as vr
 from verify_rates._compare.question.settings import BATCH_COUNTS
 from verify_rates._compare.question.task import Task
-from verify_rates.problems._accumulated import batches_of_full_pass, with_full_passes
+from verify_rates.problems._gradient_accumulation import batches_of_full_pass, with_full_passes
 
 ROWS, BATCH = 80, 8
 NETWORK = {"latency": "100ms", "bandwidth": "1Gbit/s", "jobs": 1}

@@ -14,7 +14,7 @@ from verify_rates._compare.study import StudyBuilder
 from verify_rates._compare.theory import rates
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory.claims import papers
 
 pytestmark = pytest.mark.slow

@@ -13,7 +13,7 @@ from verify_rates._compare.question import task
 from verify_rates._compare.runs.runner import Runner
 from verify_rates.cli import main
 from verify_rates.problems import get_problem
-from verify_rates.problems._tasks import default_tasks
+from verify_rates.problems._default_tasks import default_tasks
 
 QUESTION = {"problem": "quadratic(d=4, mu=0.1)", "latency": "10ms,1s", "engine": "numpy"}
 OPTIONS = [f"--{name}={value}" for name, value in QUESTION.items()]
@@ -91,7 +91,7 @@ def test_the_prediction_is_shown_before_the_first_long_run(is_large, no_runs, mo
 @pytest.mark.slow
 @pytest.mark.parametrize("is_large", [False, True])
 def test_top_k_gets_a_warning_and_on_a_large_problem_no_untested_time(is_large, no_runs, monkeypatch):
-    monkeypatch.setattr("verify_rates._compare.theory.predicted.MOST_DIMENSIONS", 3 if is_large else 4)
+    monkeypatch.setattr("verify_rates._compare.theory.prediction.MOST_DIMENSIONS", 3 if is_large else 4)
     result = vr.compare(["ef_sgd", "ef_sgd(compressor=randk)"], **QUESTION, delta=0.25, predict_only=True)
     top, random = result.studies
     assert math.isnan(top.points[0].predicted) == is_large

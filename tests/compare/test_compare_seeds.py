@@ -5,7 +5,7 @@ import math
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare import more_seeds
+from verify_rates._compare import tie_breaks
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates._compare.answer.winners import summarise
@@ -15,8 +15,8 @@ from verify_rates._compare.question.settings import Choice
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.runner import Run, Runner
+from verify_rates._compare.runs.step_size_search import Ending, Tuned
 from verify_rates._compare.runs.tuner import Tuner
-from verify_rates._compare.runs.tuning import Ending, Tuned
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 
@@ -37,9 +37,9 @@ def measured_anew(monkeypatch, times, afterwards):
         asked.extend(titles)
         return [[study(title, *afterwards.get(title, times[title]))] for title in titles]
 
-    monkeypatch.setattr(more_seeds, "_serve_requests", measured)
+    monkeypatch.setattr(tie_breaks, "_serve_requests", measured)
     subjects = [Experiment(None, "a task", Plan(make_axes("1s", None, None)), None)] * len(times)
-    more_seeds.add_seeds_where_open(subjects, [[study(title, *each)] for title, each in times.items()], 1, None)
+    tie_breaks.add_seeds_where_open(subjects, [[study(title, *each)] for title, each in times.items()], 1, None)
     return "".join(asked)
 
 
@@ -70,7 +70,7 @@ def test_a_long_lead_with_a_wide_interval_is_undecided():
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("schedule", ["constant", "linear"])
 def test_more_seeds_replace_the_time_and_its_trace_unless_the_user_has_fixed_them(schedule, monkeypatch):
-    monkeypatch.setattr(more_seeds, "WIDE", 1)
+    monkeypatch.setattr(tie_breaks, "WIDE", 1)
     question = QUESTION | {"accumulate": 1, "schedule": schedule, "target": 0.05}
     (fixed,) = vr.compare("gd", **question, seeds=8).studies
     result = vr.compare("gd", **question)
@@ -87,7 +87,7 @@ def test_a_time_that_more_seeds_do_not_reach_gets_a_warning(monkeypatch):
     def anew(measured, choice, gamma, steps, length):
         return Tuned(gamma, None, length, Ending.CUT)
 
-    monkeypatch.setattr(more_seeds, "WIDE", 1)
+    monkeypatch.setattr(tie_breaks, "WIDE", 1)
     monkeypatch.setattr(Tuner, "measure_again", anew)
     (result,) = vr.compare("gd", **QUESTION, accumulate=1, target=0.05).studies
     assert result.points[0].tuned_seeds == 8

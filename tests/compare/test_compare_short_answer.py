@@ -18,7 +18,7 @@ from verify_rates._compare.answer.result import Basis, Pending, Point, Statement
 from verify_rates._plots.compare_bars import _filled
 from verify_rates._support.screen import LINES
 from verify_rates.cli import main
-from verify_rates.problems._tasks import default_tasks
+from verify_rates.problems._default_tasks import default_tasks
 
 RELEASED = Path(__file__).resolve().parents[1] / "data" / "released"
 NEVER, CUT = math.inf, math.nan

@@ -8,7 +8,7 @@ import verify_rates as vr
 from verify_rates._pages.experiment.calls import at_given_batch
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline import round_seconds_by_simulation
 from verify_rates.theory.papers.mergecomp import EXPERIMENT, step_seconds
 

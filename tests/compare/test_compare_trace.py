@@ -9,14 +9,14 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates._compare.along_trace import _take_faster_points
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.answer.winners import fastest
+from verify_rates._compare.question.bandwidth_trace import read_recording
 from verify_rates._compare.question.entries import read_entries
-from verify_rates._compare.question.recording import read_recording
+from verify_rates._compare.trace_comparison import _take_faster_points
 from verify_rates.cli import main
-from verify_rates.theory._inputs.traces import constant, periodic
+from verify_rates.theory._measurements.traces import constant, periodic
 
 ROWS = "time_s,bandwidth_bit_per_s\n0,4e6\n2,0\n4,1e6\n6,9e6\n16,2e6\n18,3e6\n"  # an outage, and a gap of 8 s
 IPERF = "".join(
@@ -44,7 +44,7 @@ def file(tmp_path_factory):
 def race(file, tmp_path_factory):
     folder = tmp_path_factory.mktemp("kept")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("verify_rates._work.kept.folder", lambda: folder)
+        patch.setattr("verify_rates._work.result_cache.folder", lambda: folder)
         return vr.compare(["gd", "deco_sgd"], trace=file, latency="150ms,350ms", **SMALL)
 
 

@@ -17,17 +17,23 @@ from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.runner import Runner
-from verify_rates._compare.runs.tuning import Ending, Start, confirm_step_size, measure_at_or_below, search_step_size
+from verify_rates._compare.runs.step_size_search import (
+    Ending,
+    Start,
+    confirm_step_size,
+    measure_at_or_below,
+    search_step_size,
+)
 from verify_rates._compare.theory import exponents
-from verify_rates._compare.theory.bounded import BoundedMethod
+from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.promises import Promise, measure_excess
 from verify_rates._compare.theory.verdict import find_verdict
 from verify_rates._compare.theory.worst_case import WorstCase
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._seconds.claimed import law_of_claim
-from verify_rates.theory._seconds.law import Law
+from verify_rates.theory._time_complexity.claim_law import law_of_claim
+from verify_rates.theory._time_complexity.law import Law
 from verify_rates.theory.claims import claims
 
 NOISY = {"noise": True, "per_worker": True}

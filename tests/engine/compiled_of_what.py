@@ -14,8 +14,8 @@ from test_engines import PROBLEMS, WITH_FEW_METHODS, hyper_of, own_compressors
 
 from verify_rates.problems import get_problem
 from verify_rates.solvers._engine.run import simulate
-from verify_rates.solvers._kernels import cache
-from verify_rates.solvers._kernels.kept import Kept
+from verify_rates.solvers._kernels import cache_keys
+from verify_rates.solvers._kernels.kernel_cache import Kept
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.topologies import get_topology
 
@@ -43,7 +43,7 @@ class Listener(event.Listener):
     def reached(self, outer) -> set[CodeType]:
         if outer not in self.known:
             seen: dict[FunctionType, None] = {}
-            list(cache._code_parts(outer, seen, package=True))
+            list(cache_keys._code_parts(outer, seen, package=True))
             self.known[outer] = set().union(*(codes(fn.__code__) for fn in seen))
         return self.known[outer]
 

@@ -9,7 +9,7 @@ import pytest
 import verify_rates as vr
 from verify_rates.solvers._engine.arrays import Run
 from verify_rates.solvers._engine.preparation import make_plan
-from verify_rates.solvers._engine.streamed import streamed_world
+from verify_rates.solvers._engine.streaming_engine import streamed_world
 
 PROBLEM = "quadratic(n=6, d=5, mu=0.2, sigma2=0.1, zeta2_star=1)"
 EXACT = "quadratic(n=6, d=5, mu=0.2, zeta2_star=1)"

@@ -13,7 +13,7 @@ import verify_rates as vr
 from verify_rates.solvers._engine.arrays import state_of, to_host
 from verify_rates.solvers._engine.device import world_on
 from verify_rates.solvers._engine.run import make_plan
-from verify_rates.solvers._kinds import check_kinds, words_that
+from verify_rates.solvers._step_inspection import check_kinds, words_that
 from verify_rates.solvers.method import Method
 
 PROBLEM = "quadratic(n=4, d=12, zeta2_star=1)"

@@ -24,13 +24,14 @@ import verify_rates
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems.families import glm
-from verify_rates.solvers._engine import arrays, compiled, plan
-from verify_rates.solvers._engine.choice import Float32
+from verify_rates.solvers._engine import arrays, plan
+from verify_rates.solvers._engine import numba_engine as compiled
 from verify_rates.solvers._engine.compiler.instructions import Translator
+from verify_rates.solvers._engine.engine_choice import Float32
 from verify_rates.solvers._engine.run import simulate
-from verify_rates.solvers._kernels import cache, lanes, world
-from verify_rates.solvers._kinds import check_kinds
-from verify_rates.solvers._traced.tracer import Untraceable
+from verify_rates.solvers._kernels import cache_keys, simd_vectors, world
+from verify_rates.solvers._step_inspection import check_kinds
+from verify_rates.solvers._tracing.tracer import Untraceable
 from verify_rates.solvers.compressors import compressors, get_compressor
 from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.method import Method, get_method
@@ -377,11 +378,12 @@ def test_binary_rows_of_an_unrolled_width():
 
 @pytest.mark.exhaustive(in_ci=["nonconvex_logistic-False", "sigmoid-False", "svm-False"])
 @pytest.mark.parametrize(
-    "as_bits", [False, pytest.param(True, marks=pytest.mark.skipif(not lanes.available(), reason="needs AVX-512"))]
+    "as_bits",
+    [False, pytest.param(True, marks=pytest.mark.skipif(not simd_vectors.available(), reason="needs AVX-512"))],
 )
 @pytest.mark.parametrize("family", ["logistic", "ridge", "svm", "nonconvex_logistic", "sigmoid"])
 def test_narrow_binary_rows_as_lists_and_as_bits(monkeypatch, family, as_bits):
-    monkeypatch.setattr(lanes, "available", lambda: as_bits)
+    monkeypatch.setattr(simd_vectors, "available", lambda: as_bits)
     rng = np.random.default_rng(2)
     for d, batch in [(5, 16), (8, 31), (63, 32), (64, None), (65, 33), (123, 70), (128, None)]:
         rows = (rng.random((301, d)).argsort(axis=1) < max(1, d // 6)).astype(float)
@@ -930,7 +932,7 @@ def test_code_cached_by_two_processes_is_not_mixed_up(tmp_path):
 
 def test_the_cache_lives_where_it_is_told(tmp_path, monkeypatch):
     monkeypatch.setenv("VERIFY_RATES_CACHE", str(tmp_path / "here"))
-    assert cache.root() == tmp_path / "here"
+    assert cache_keys.root() == tmp_path / "here"
     monkeypatch.delenv("VERIFY_RATES_CACHE")
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    assert cache.root() == tmp_path / "verify-rates"
+    assert cache_keys.root() == tmp_path / "verify-rates"

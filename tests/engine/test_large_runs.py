@@ -12,7 +12,7 @@ from test_engines import AGREE, EVERYTHING, Numbers, difference, hyper_of, own_c
 import verify_rates as vr
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers._engine import arrays, streamed
+from verify_rates.solvers._engine import arrays, streaming_engine
 from verify_rates.solvers._engine.run import make_plan, simulate
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, get_method
@@ -22,8 +22,8 @@ PROBLEM = get_problem("quadratic", n=5, d=6, sigma2=0.1, zeta2_star=0.5)
 
 @pytest.fixture(autouse=True)
 def every_job_is_large(monkeypatch):
-    monkeypatch.setattr(streamed, "MIN_DIMENSION", 0)
-    monkeypatch.setattr(streamed, "MIN_TOTAL_ENTRIES", 0)
+    monkeypatch.setattr(streaming_engine, "MIN_DIMENSION", 0)
+    monkeypatch.setattr(streaming_engine, "MIN_TOTAL_ENTRIES", 0)
 
 
 def compare(method, hyper, on_tape=True, **options):
@@ -111,7 +111,7 @@ def test_random_steps_agree_with_whole_arrays(seed):
         "random", lambda s, w, h, t: random_step(seed, s, w, h, t), Fields, Numbers, start=("x",), rounds=lambda h: 1
     )
     plan = make_plan(method, PROBLEM, {"gamma": 1, "tau": seed % 3}, 1, "randk:3", "ring")
-    worlds = arrays.world_of(plan, (0, 0)), streamed.streamed_world(plan, (0, 0))
+    worlds = arrays.world_of(plan, (0, 0)), streaming_engine.streamed_world(plan, (0, 0))
     for t in range(300):
         worlds[0].t = worlds[1].t = t
         old = [arrays.state_of(plan, np.random.default_rng(t).random(plan.size)) for _ in worlds]
@@ -215,6 +215,6 @@ def test_more_faulty_workers_than_workers_are_refused(engine, large, monkeypatch
     def flips(s, w, h, t):
         return Model(vr.mean(w, vr.flip(w, vr.grad(w, s.x), 5 + t, 0.5)))
 
-    monkeypatch.setattr(streamed, "MIN_TOTAL_ENTRIES", large)
+    monkeypatch.setattr(streaming_engine, "MIN_TOTAL_ENTRIES", large)
     with pytest.raises(UsageError, match="more faulty workers"):
         simulate(Method("flips", flips, Model, Numbers), PROBLEM, {"gamma": 1}, steps=2, engine=engine)

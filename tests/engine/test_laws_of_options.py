@@ -11,12 +11,12 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers._engine import preparation, streamed
+from verify_rates.solvers._engine import preparation, streaming_engine
 from verify_rates.solvers._engine.arrays import ArrayWorld
 from verify_rates.solvers._engine.run import simulate
-from verify_rates.solvers._inferred import sample_hypers
-from verify_rates.solvers._kinds import every_word
 from verify_rates.solvers._sampling import SAMPLING_WORDS
+from verify_rates.solvers._start_and_rounds import sample_hypers
+from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers.method import _catalogue
 
 N, D, ROWS, STEPS, TAU = 4, 4, 12, 9, 2
@@ -163,8 +163,8 @@ def test_a_method_breaks_only_the_laws_that_do_not_cover_it(name):
 def test_every_engine_makes_the_same_runs(name, engine, monkeypatch):
     """So the laws hold on all of them."""
     if engine == "worker by worker":
-        monkeypatch.setattr(streamed, "MIN_DIMENSION", 0)
-        monkeypatch.setattr(streamed, "MIN_TOTAL_ENTRIES", 0)
+        monkeypatch.setattr(streaming_engine, "MIN_DIMENSION", 0)
+        monkeypatch.setattr(streaming_engine, "MIN_TOTAL_ENTRIES", 0)
     for options, x in accepted_options(name):
         assert agree(model(name, engine=array_api_strict if engine == "array API" else "numba", **options), x), options
 

@@ -16,10 +16,10 @@ from verify_rates._arguments.values import value
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._rounding import gram_norm
-from verify_rates.solvers._engine import choice, compiled
+from verify_rates.solvers._engine import engine_choice, numba_engine
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters import schedules
+from verify_rates.theory._notation import schedules
 
 NOISY = "quadratic(n=3, d=5, sigma2=0.1)"
 LONG = partial(
@@ -30,8 +30,8 @@ LONG = partial(
 @pytest.fixture
 def early(monkeypatch):
     """Two seeds on NOISY hand over at step 11."""
-    monkeypatch.setattr(choice, "SHORT_RUN_SECONDS", 0)
-    monkeypatch.setattr(choice, "HEAD_START_SECONDS", 0.0021)
+    monkeypatch.setattr(engine_choice, "SHORT_RUN_SECONDS", 0)
+    monkeypatch.setattr(engine_choice, "HEAD_START_SECONDS", 0.0021)
 
 
 @pytest.mark.slow
@@ -60,12 +60,12 @@ def test_nothing_is_lost_at_the_hand_over(early, name, every, track):
 
 @pytest.mark.slow
 def test_a_slow_compiler_is_announced_and_changes_no_bit(monkeypatch):
-    kept, heard, lines, compile_it = LONG(), threading.Event(), [], compiled._functions
+    kept, heard, lines, compile_it = LONG(), threading.Event(), [], numba_engine._functions
     assert 0 < kept.settings["compiled_from_step"] < 1000
     monkeypatch.delenv("VERIFY_RATES_PROGRESS")
-    monkeypatch.setattr(choice, "PATIENCE_SECONDS", 0)
+    monkeypatch.setattr(engine_choice, "PATIENCE_SECONDS", 0)
     monkeypatch.setattr(logging.getLogger("verify_rates"), "warning", lambda line: (lines.append(line), heard.set()))
-    monkeypatch.setattr(compiled, "_functions", lambda *given: heard.wait(60) and compile_it(*given))
+    monkeypatch.setattr(numba_engine, "_functions", lambda *given: heard.wait(60) and compile_it(*given))
     fresh = LONG(jobs=1)
     assert difference(kept, fresh) == 0
     assert "of 20000 steps are done, function_gap went from" in lines[0]
@@ -75,7 +75,7 @@ def test_the_arrays_go_on_if_nothing_compiles(early, monkeypatch):
     def refuse(*given):
         raise Unsupported("no compiler")
 
-    monkeypatch.setattr(compiled, "_functions", refuse)
+    monkeypatch.setattr(numba_engine, "_functions", refuse)
     assert difference(LONG(steps=30, every=7), LONG(steps=30, every=7, engine="numpy")) == 0
 
 

@@ -14,10 +14,10 @@ from test_engines import AGREE, Numbers, difference, hyper_of, parts
 import verify_rates as vr
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
-from verify_rates.solvers._engine import compiled
-from verify_rates.solvers._engine.compiler import untraced
+from verify_rates.solvers._engine import numba_engine
+from verify_rates.solvers._engine.compiler import untraced_steps
 from verify_rates.solvers._engine.run import make_plan, simulate
-from verify_rates.solvers._traced.program import Program
+from verify_rates.solvers._tracing.program import Program
 from verify_rates.solvers.method import Method, get_method
 
 PROBLEM = get_problem("quadratic", n=3, d=5, sigma2=0.1, zeta2_star=0.5)
@@ -162,7 +162,7 @@ def test_a_new_method_and_a_new_measure_compile_nothing(monkeypatch):
         error = s.x - vr.optimum(w)
         return vr.inner(w, error, vr.mean(w, vr.grad(w, s.x))) / 2 - h.gamma * vr.gap(w, s.x)
 
-    monkeypatch.delattr(untraced, "_compile")
+    monkeypatch.delattr(untraced_steps, "_compile")
     on_both(descent(lambda h, t: h.gamma), {"gamma": 0.123}, measures=(alignment, "grad_norm"))
 
 
@@ -212,11 +212,11 @@ def loops(s, w, h, t):
 def test_only_a_running_trial_holds_the_arrays_that_exist_at_one_time(method, arrays):
     problem = get_problem("huber", n=40, d=8000, shift=0.5)
     plan = make_plan(method, problem, hyper_of(get_method(method)), 2, "topk:9", "ring", measures=("grad_norm",))
-    compiled.run_trials(plan, [(0, 0)])
-    runs = [compiled.Run(plan, (0, trial)) for trial in range(4)]
+    numba_engine.run_trials(plan, [(0, 0)])
+    runs = [numba_engine.Run(plan, (0, trial)) for trial in range(4)]
     tracemalloc.start()
     try:
-        compiled.take_over(plan, runs, 1, None)
+        numba_engine.take_over(plan, runs, 1, None)
         peak = tracemalloc.get_traced_memory()[1]
     finally:
         tracemalloc.stop()

@@ -16,7 +16,7 @@ from packaging.requirements import Requirement
 
 from verify_rates.solvers._kernels import bits, draws, sorting
 from verify_rates.solvers._kernels.arithmetic import Lean
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 
 ROWS = 3**33  # so many that every bit of a draw counts
 

@@ -8,7 +8,7 @@ import pytest
 import verify_rates as vr
 from verify_rates.errors import UsageError
 from verify_rates.solvers._engine.arrays import Run
-from verify_rates.solvers._engine.compiled import take_over
+from verify_rates.solvers._engine.numba_engine import take_over
 from verify_rates.solvers._engine.preparation import make_plan
 from verify_rates.solvers.method import Method
 

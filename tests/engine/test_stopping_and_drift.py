@@ -9,7 +9,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.solvers._engine import choice, plan, streamed
+from verify_rates.solvers._engine import engine_choice, plan, streaming_engine
 from verify_rates.solvers._engine.run import make_plan, simulate
 from verify_rates.solvers.method import Method
 
@@ -49,9 +49,9 @@ def test_every_way_to_run_stops_at_the_same_step(way, monkeypatch):
 
     on_arrays = run("numpy")
     if way == "worker by worker":
-        monkeypatch.setattr(streamed, "MIN_DIMENSION", 1)
-        monkeypatch.setattr(streamed, "MIN_TOTAL_ENTRIES", 1)
-    monkeypatch.setattr(choice, "HEAD_START_SECONDS", 0.007 if way == "hand-over" else 10)
+        monkeypatch.setattr(streaming_engine, "MIN_DIMENSION", 1)
+        monkeypatch.setattr(streaming_engine, "MIN_TOTAL_ENTRIES", 1)
+    monkeypatch.setattr(engine_choice, "HEAD_START_SECONDS", 0.007 if way == "hand-over" else 10)
     other = run("auto")
     assert ("compiled_from_step" in other.settings) == (way == "hand-over")
     assert other.steps[-1] == on_arrays.steps[-1] < 1000

@@ -7,9 +7,9 @@ from filelock import FileLock, Timeout
 from numba import types
 from numba.core import event
 
-from verify_rates.solvers._kernels import cache
-from verify_rates.solvers._kernels.kept import _part, kept
-from verify_rates.solvers._kernels.turns import in_turn
+from verify_rates.solvers._kernels import cache_keys
+from verify_rates.solvers._kernels.kernel_cache import _part, kept
+from verify_rates.solvers._kernels.locks import in_turn
 
 
 def first(memory):
@@ -56,5 +56,5 @@ def test_only_what_python_can_call_gets_a_wrapper(tmp_path, monkeypatch, kind, i
 
 
 def test_the_options_of_a_part_count_for_the_key():
-    keys = {cache.kernel_key(_part(error_model=model)(lambda x: 1 / x)) for model in ("numpy", "python")}
+    keys = {cache_keys.kernel_key(_part(error_model=model)(lambda x: 1 / x)) for model in ("numpy", "python")}
     assert len(keys) == 2

@@ -12,7 +12,7 @@ from test_machine import PROBLEM, SIZES, Model, descent, loops, method_of, rando
 import verify_rates as vr
 from verify_rates.solvers._engine.arrays import state_of, world_of
 from verify_rates.solvers._engine.run import make_plan
-from verify_rates.solvers._traced.source import MAX_PINNED_VALUES, WrittenStep
+from verify_rates.solvers._tracing.source import MAX_PINNED_VALUES, WrittenStep
 
 
 def never(*args):

@@ -14,9 +14,9 @@ from net_questions import ARGUMENTS, FEATURES, GRADIENTS, MEANS, PAIRS, STAGES, 
 from net_referee import Operations, attack
 
 import verify_rates as vr
-from verify_rates.solvers._operators.built_in import OPERATORS, BuiltIn
-from verify_rates.solvers._traced.tracer import WORDS
-from verify_rates.solvers._traits import OF_WORDS
+from verify_rates.solvers._operators.builtin_operators import OPERATORS, BuiltIn
+from verify_rates.solvers._tracing.tracer import WORDS
+from verify_rates.solvers._word_traits import OF_WORDS
 from verify_rates.solvers.words import World
 from verify_rates.theory._symbolic.scripts.nonlinear_writer import NonlinearWriter
 

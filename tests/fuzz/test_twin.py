@@ -7,7 +7,7 @@ import pytest
 from twin import trial
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._symbolic.interpreters import past, sample
+from verify_rates.theory._symbolic.interpreters import draw_dependence, sample
 
 KINDS = {"noise", "compressor", "norm", "window", "sector", "symmetry", "smooth sample"}
 KINDS |= {"sample square", "sample symmetry", "sample mean"}
@@ -42,7 +42,7 @@ def test_it_sees_a_wrong_covariance(monkeypatch):
 
 @pytest.mark.slow
 def test_it_sees_a_wrong_claim_of_independence(monkeypatch):
-    monkeypatch.setattr(past.Seen, "communicated", property(lambda seen: seen))
+    monkeypatch.setattr(draw_dependence.Seen, "communicated", property(lambda seen: seen))
     with pytest.raises(AssertionError, match="is not local"):
         kinds_in(range(60))
 

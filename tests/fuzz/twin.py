@@ -13,7 +13,7 @@ from fractions import Fraction
 import numpy as np
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._operators.built_in import robust_mean
+from verify_rates.solvers._operators.builtin_operators import robust_mean
 from verify_rates.theory._symbolic.assumptions.inputs import setting_of
 from verify_rates.theory._symbolic.scripts.nonlinear_writer import NonlinearWriter
 from verify_rates.theory._symbolic.scripts.points import _as_condition

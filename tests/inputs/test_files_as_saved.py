@@ -13,7 +13,7 @@ from hypothesis import strategies as st
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.theory._letters import units
+from verify_rates.theory._notation import units
 
 DATA = Path(__file__).parents[1] / "data" / "networks"
 CASES = json.loads((DATA / "expected.json").read_text())

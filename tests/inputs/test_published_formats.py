@@ -8,7 +8,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.problems._data.datasets import get_data
-from verify_rates.theory._inputs.traces import Trace
+from verify_rates.theory._measurements.traces import Trace
 
 DRIVE = "Timestamp,Speed,DL_bitrate,UL_bitrate\n2019.12.14_10.16.30,50,4000,9\n2019.12.14_10.16.31,52,6000,7\n"
 

@@ -10,8 +10,8 @@ from threadpoolctl import threadpool_info, threadpool_limits
 from waiting import HUNG
 
 import verify_rates as vr
-from verify_rates._compare.theory import predicted
-from verify_rates._work import kept
+from verify_rates._compare.theory import prediction as predicted
+from verify_rates._work import result_cache
 
 LOGISTIC = "logistic(data=digits_squares, lam=0.0002, batch=8, shards=label)"
 
@@ -39,7 +39,7 @@ def test_an_answer_has_the_same_bits_for_any_number_of_threads(answer, tmp_path,
     answers = []
     for threads in (1, 2):
         folder = tmp_path / str(threads)
-        monkeypatch.setattr(kept, "folder", lambda folder=folder: folder)
+        monkeypatch.setattr(result_cache, "folder", lambda folder=folder: folder)
         monkeypatch.setattr(predicted, "_models", {})
         with threadpool_limits(threads, user_api="blas"):
             answers.append(answer())

@@ -332,12 +332,14 @@ def test_a_wrong_constant_is_told_when_the_file_is_read(theory):
 
 @pytest.mark.exhaustive
 def test_each_object_is_tested_once(theory, monkeypatch):
-    from verify_rates.checks._base import trust
+    from verify_rates.checks._base import declaration_checks
     from verify_rates.problems import checks
 
     seen = []
     original = checks.check_constants
-    monkeypatch.setattr(trust, "check_constants", lambda problem: seen.append(problem.name) or original(problem))
+    monkeypatch.setattr(
+        declaration_checks, "check_constants", lambda problem: seen.append(problem.name) or original(problem)
+    )
     vr.check(["t.*"], files=[theory("N=10", "N=(10, 20, 30)")], jobs=1)
     assert seen == ["dish"]
 

@@ -22,12 +22,12 @@ from verify_rates._plots.comparison import best_of
 from verify_rates._plots.figures import fig_methods
 from verify_rates.cli import main
 from verify_rates.cli._commands.new import TEMPLATE
-from verify_rates.cli._common import waiting
-from verify_rates.solvers import _inferred as inferred
-from verify_rates.solvers._engine import choice as engine
+from verify_rates.cli._common import status_line
+from verify_rates.solvers import _start_and_rounds as inferred
+from verify_rates.solvers._engine import engine_choice as engine
 from verify_rates.solvers._engine.run import simulate as on_an_engine
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._choose import local
+from verify_rates.theory._planning import local_search
 
 ROUNDING = 1e-12  # of a few steps in doubles
 SMALL = "quadratic(n=4, d=6)"
@@ -290,17 +290,17 @@ def test_what_does_not_compile_runs_on_arrays(write, monkeypatch):
 
 
 def test_a_slow_command_says_what_it_is_doing(monkeypatch):
-    heard, doing = threading.Event(), local.doing
+    heard, doing = threading.Event(), local_search.doing
     monkeypatch.delenv("VERIFY_RATES_PROGRESS")
-    monkeypatch.setattr(waiting, "FIRST", 0)
-    monkeypatch.setattr(waiting, "EVERY", 0.01)
-    monkeypatch.setattr(waiting, "say", lambda line: "settings tried" in line and heard.set())
+    monkeypatch.setattr(status_line, "FIRST", 0)
+    monkeypatch.setattr(status_line, "EVERY", 0.01)
+    monkeypatch.setattr(status_line, "say", lambda line: "settings tried" in line and heard.set())
 
     def until_heard(what):
         doing(what)
         assert heard.wait(60)
 
-    monkeypatch.setattr(local, "doing", until_heard)
+    monkeypatch.setattr(local_search, "doing", until_heard)
     run("tune gd --mu 0.1 --by quadratic")
     assert heard.is_set()
 

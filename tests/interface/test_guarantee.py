@@ -11,7 +11,7 @@ from matplotlib.figure import Figure
 from PIL import Image
 
 import verify_rates as vr
-from verify_rates._guaranteed.assumptions import class_of
+from verify_rates._guarantees.assumptions import class_of
 from verify_rates.cli import main
 
 NOISY = "quadratic(n=4, d=6, mu=0.2, sigma2=0.1, zeta2_star=0.5, radius=3)"
@@ -129,7 +129,7 @@ def test_the_mask_of_rand_k_has_a_guarantee():
 
 @pytest.mark.slow
 def test_a_rate_from_the_fixed_point_is_not_drawn_from_the_start(monkeypatch):
-    monkeypatch.setattr("verify_rates._guaranteed.assumptions._heterogeneity", lambda *_, **__: {"zeta2_star": None})
+    monkeypatch.setattr("verify_rates._guarantees.assumptions._heterogeneity", lambda *_, **__: {"zeta2_star": None})
     assert "fixed point" in vr.guarantee(run("scaffold", hyper={"gamma": 0.1, "H": 2}, steps=4, seeds=1)).why
 
 

@@ -7,7 +7,7 @@ from click.testing import CliRunner
 
 from verify_rates._arguments.userfile import forget
 from verify_rates.cli import main
-from verify_rates.theory._choose import decision, rows
+from verify_rates.theory._planning import decision, rows
 
 LOOP = """
 def optimiser(x, w):

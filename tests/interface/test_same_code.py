@@ -14,12 +14,12 @@ from waiting import wait_until
 import verify_rates as vr
 from verify_rates import _sweeps as sweeps
 from verify_rates._arguments import userfile
-from verify_rates._work import stamps
-from verify_rates.checks import _parcels as parcels
+from verify_rates._work import fingerprints
+from verify_rates.checks import _task_parcels as parcels
 from verify_rates.checks._processes import side_by_side
 from verify_rates.checks.reports import _keys as keys
 from verify_rates.problems.base import FAMILIES
-from verify_rates.solvers._traced.outside import fingerprint
+from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers.compressors.base import REGISTRY as COMPRESSORS
 
 ONE_PROCESS = "going on in one process"
@@ -170,7 +170,7 @@ def test_what_another_release_has_kept_is_not_reused(monkeypatch, tmp_path):
         return [len(list((tmp_path / "cache" / topic).iterdir())) for topic in ("comparisons", "sweeps")]
 
     first = count()
-    for module in (stamps, keys):
+    for module in (fingerprints, keys):
         monkeypatch.setattr(module, "package_digest", lambda: "that of 1.1.0")
     assert count() == [2 * files for files in first]
 

@@ -24,8 +24,8 @@ from verify_rates.cli import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import REGISTRY, _catalogue, get_method, methods
 from verify_rates.solvers.methods.gd import gd as built_in_gd
-from verify_rates.theory._choose import rows
 from verify_rates.theory._lyapunov.stored import stored_theorem, stored_theorems
+from verify_rates.theory._planning import rows
 from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import deco
 

@@ -9,7 +9,7 @@ import sympy as sp
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import unproved
 from verify_rates.proofs_check._checker.formats import FORMAT
-from verify_rates.proofs_check._writers.stating import stated, statement_of
+from verify_rates.proofs_check._writers.theorem_fields import stated, statement_of
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.statement import Parameter, Range, RateStatement, symbol
 from verify_rates.theory._lyapunov.rounds.round_question import rate_question

@@ -12,7 +12,7 @@ from with_tex import compiled
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas
-from verify_rates.theory._lyapunov.readable.weights import NamedWeights
+from verify_rates.theory._lyapunov.proof_text.weights import NamedWeights
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import Formulas, without_cancelling
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.orders import Orders

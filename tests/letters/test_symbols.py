@@ -12,10 +12,10 @@ import pytest
 import sympy as sp
 
 from verify_rates.errors import UsageError
-from verify_rates.theory._letters.functions import FUNCTIONS
-from verify_rates.theory._letters.numbers import exact, holds, number
-from verify_rates.theory._letters.symbols import letters, parse, parse_condition
-from verify_rates.theory._letters.table import LETTERS, SYMBOLS
+from verify_rates.theory._notation.functions import FUNCTIONS
+from verify_rates.theory._notation.numbers import exact, holds, number
+from verify_rates.theory._notation.symbols import letters, parse, parse_condition
+from verify_rates.theory._notation.table import LETTERS, SYMBOLS
 
 PLAIN = r"""
 os.system('ls')

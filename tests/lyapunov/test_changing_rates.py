@@ -13,9 +13,9 @@ from verify_rates.proofs_check._writers.rate_certificates import certificate_of,
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.theory._choose.forecast import Constants, forecast
-from verify_rates.theory._choose.guarantee import guarantee
-from verify_rates.theory._choose.rows import joining
+from verify_rates.theory._planning.forecast import Constants, forecast
+from verify_rates.theory._planning.guarantee import guarantee
+from verify_rates.theory._planning.rows import joining
 
 USUAL = {"mu": 0.1, "n": 4, "sigma2": 1, "zeta2_star": 1}
 HALF = {"sampled": 2}

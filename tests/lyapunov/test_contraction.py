@@ -19,8 +19,8 @@ from verify_rates.solvers.words import Shared, grad, mean, sqnorm
 from verify_rates.theory._lyapunov.contraction import contraction
 from verify_rates.theory._lyapunov.noiseless import proved_factor
 from verify_rates.theory._lyapunov.numerical import descent, programs
-from verify_rates.theory._lyapunov.numerical.lower_end import on_quadratics
-from verify_rates.theory._lyapunov.numerical.verified import AGREE
+from verify_rates.theory._lyapunov.numerical.lower_bounds import on_quadratics
+from verify_rates.theory._lyapunov.numerical.verified_contraction import AGREE
 from verify_rates.theory._sdp import cone_program
 from verify_rates.theory._sdp import search as inequalities
 from verify_rates.theory._worst_case.solve import worst_case
@@ -259,7 +259,7 @@ def test_a_wrong_function_is_noticed():
 @pytest.mark.slow
 def test_a_lower_end_is_not_shown_above_the_rate():
     """The instance behind the lower end shows nothing at rates that are reached."""
-    from verify_rates.theory._lyapunov.numerical import lower_end as module
+    from verify_rates.theory._lyapunov.numerical import lower_bounds as module
 
     seen = []
     honest = module._shows

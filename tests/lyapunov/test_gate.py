@@ -13,10 +13,10 @@ from verify_rates.cli import main
 from verify_rates.proofs_check._writers import fields
 from verify_rates.proofs_check._writers import rates as writers
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.theory._choose.forecast import Constants, forecast
-from verify_rates.theory._choose.guarantee import guarantee as guaranteed_rounds
-from verify_rates.theory._lyapunov import gate, rate_answer
+from verify_rates.theory._lyapunov import checker_gate, rate_answer
 from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed
+from verify_rates.theory._planning.forecast import Constants, forecast
+from verify_rates.theory._planning.guarantee import guarantee as guaranteed_rounds
 
 ACCEPTED, UNCHECKED = "accepted by the independent checker", "not independently checked"
 NOISY = {"mu": 0.1, "sigma2": 1, "n": 4}
@@ -67,7 +67,7 @@ def test_every_path_asks_the_checker(path, monkeypatch):
     def refuse(certificate):
         raise Refused("planted")
 
-    monkeypatch.setattr(gate, "accepted", refuse)
+    monkeypatch.setattr(checker_gate, "accepted", refuse)
     answer = CERTIFIED[path]()
     is_withheld = answer is None or not answer.ok
     if path in ("contraction", "neighbourhood"):  # worst cases then verify a V of their own
@@ -136,13 +136,13 @@ def test_the_text_is_that_of_the_certificate(monkeypatch):
 
 
 def test_an_assumption_that_no_text_prints_is_no_bound(monkeypatch):
-    accepted = gate.accepted
+    accepted = checker_gate.accepted
 
     def with_a_new_assumption(certificate):
         said = accepted(certificate)
         return said._replace(problem=said.problem | {"hessian": "1"})
 
-    monkeypatch.setattr(gate, "accepted", with_a_new_assumption)
+    monkeypatch.setattr(checker_gate, "accepted", with_a_new_assumption)
     assert "it assumes hessian" in vr.rate("gd", {"gamma": 0.5}, **NOISY).why
 
 

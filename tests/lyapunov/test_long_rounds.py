@@ -16,8 +16,8 @@ from verify_rates.proofs_check._writers.rate_certificates import certificate_of,
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.long_checker import check_long_rate
 from verify_rates.proofs_check.rate_checker import check_rate
-from verify_rates.theory._lyapunov.long import long_bounds, long_contraction
-from verify_rates.theory._lyapunov.long.long_program import LongProof, Mesh
+from verify_rates.theory._lyapunov.long_rounds import long_bounds, long_contraction
+from verify_rates.theory._lyapunov.long_rounds.long_program import LongProof, Mesh
 
 NOISY = {"mu": 0.1, "sigma2": 1, "zeta2_star": 1, "n": 4}
 SLOW = pytest.mark.slow

@@ -11,7 +11,7 @@ from scipy.optimize import brentq
 from shipped import shipped, splitting
 
 import verify_rates as vr
-from verify_rates._browse.readings import _small
+from verify_rates._browse.applicability import _small
 from verify_rates.checks._by_worst_case.every_n import floor_ratio
 from verify_rates.theory._lyapunov.proof.rate_program import RateProgram
 from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed

@@ -9,7 +9,7 @@ from shipped import shipped
 import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
 from verify_rates._pages.methods import method_section, why_no_rate
-from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.method import Method
 
 PAPERS = paper_modules()

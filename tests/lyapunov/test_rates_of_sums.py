@@ -18,9 +18,9 @@ from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov.noiseless import proved_factor
-from verify_rates.theory._lyapunov.numerical import verified
+from verify_rates.theory._lyapunov.numerical import verified_contraction
 from verify_rates.theory._lyapunov.numerical.descent import Candidate
-from verify_rates.theory._lyapunov.numerical.verified import AGREE
+from verify_rates.theory._lyapunov.numerical.verified_contraction import AGREE
 from verify_rates.theory._sdp.search import Search
 
 SMOOTH = "smooth_strongly_convex"
@@ -124,7 +124,7 @@ def test_a_method_that_solves_another_problem_has_no_fixed_point():
 
 def test_a_function_that_bounds_nothing_is_refused(monkeypatch):
     monkeypatch.setattr(proved_factor, "named_bounds", lambda *_: None)
-    monkeypatch.setattr(verified, "best_candidate", lambda posed, *_: Candidate(0 * posed.reference, 0.0))
+    monkeypatch.setattr(verified_contraction, "best_candidate", lambda posed, *_: Candidate(0 * posed.reference, 0.0))
     assert "does not bound the iterates" in vr.contraction("gd", {"gamma": 1}, mu=0.1).why
 
 

@@ -7,8 +7,8 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.solvers.method import get_method, methods
-from verify_rates.theory._lyapunov.long import long_contraction
-from verify_rates.theory._lyapunov.long.long_program import LongProof
+from verify_rates.theory._lyapunov.long_rounds import long_contraction
+from verify_rates.theory._lyapunov.long_rounds.long_program import LongProof
 from verify_rates.theory._lyapunov.rounds.round_question import round_question
 
 MU = 0.1

@@ -6,7 +6,7 @@ from scipy.signal import lfilter
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import check_rate
-from verify_rates.proofs_check._checker.steps.known import TANGENTS
+from verify_rates.proofs_check._checker.steps.builtin_operators import TANGENTS
 from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import get_method

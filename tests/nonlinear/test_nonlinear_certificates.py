@@ -8,7 +8,7 @@ import bounded_steps as steps
 import pytest
 
 import verify_rates as vr
-from verify_rates.proofs_check._checker.steps import known
+from verify_rates.proofs_check._checker.steps import builtin_operators
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
 from verify_rates.proofs_check.scripts.proof import proofs, run_proofs
@@ -117,6 +117,6 @@ def test_every_proof_of_an_operator_holds():
     ],
 )
 def test_a_constant_that_is_slightly_too_good_breaks_its_proof(monkeypatch, name, constant, factor):
-    monkeypatch.setattr(known, constant, getattr(known, constant) * Fraction(factor))
+    monkeypatch.setattr(builtin_operators, constant, getattr(builtin_operators, constant) * Fraction(factor))
     (result,) = run_proofs(f"operators.{name}")
     assert not result.ok

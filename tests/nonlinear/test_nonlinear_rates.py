@@ -9,7 +9,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
-from verify_rates.solvers._operators.built_in import AdamQuotient
+from verify_rates.solvers._operators.builtin_operators import AdamQuotient
 from verify_rates.solvers.method import Method
 
 ONE = {"n": 1, "sigma2": 1}

@@ -18,10 +18,10 @@ from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._writers.rate_certificates import confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers._traced.latex import field_symbol
+from verify_rates.solvers._tracing.latex import field_symbol
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
 from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial
-from verify_rates.theory._lyapunov.state_theorem.read_back import value_of
+from verify_rates.theory._lyapunov.state_theorem.text_parser import value_of
 from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
 from verify_rates.theory._lyapunov.state_theorem.weight import without_weight
 
@@ -172,9 +172,9 @@ def test_the_dimension_and_the_index_of_entries_keep_their_letters():
 
 
 def test_a_theorem_with_a_second_scale_has_seconds_but_no_order_of_them():
-    from verify_rates.theory._seconds.answer import InSeconds
-    from verify_rates.theory._seconds.network import Network
-    from verify_rates.theory._seconds.proved import law_of_theorem
+    from verify_rates.theory._time_complexity.answer import InSeconds
+    from verify_rates.theory._time_complexity.step_price import Network
+    from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
 
     law = law_of_theorem(theorem("signum"))
     answer = InSeconds(law, Network(compute=1, latency=1, bandwidth=8, size=4))

@@ -9,7 +9,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.solvers._engine.arrays import ArrayWorld
-from verify_rates.solvers._operators import built_in as ours
+from verify_rates.solvers._operators import builtin_operators as ours
 from verify_rates.solvers.measures import get_measure
 
 PROBLEM = "quadratic(n=3, d=6, mu=0.1, sigma2=1, zeta2_star=1)"

@@ -12,13 +12,13 @@ import pytest
 from click.testing import CliRunner
 
 from verify_rates._browse.listing import paper_modules
-from verify_rates._pages import write as pages
-from verify_rates._pages.compare import difference, text_difference
+from verify_rates._pages import page_writer as pages
+from verify_rates._pages.claim_markdown import prose
 from verify_rates._pages.curves import CURVES
 from verify_rates._pages.data import data_of
 from verify_rates._pages.evidence import closeness
+from verify_rates._pages.page_diff import difference, text_difference
 from verify_rates._pages.text import context, paper_page, repair
-from verify_rates._pages.words import prose
 from verify_rates.checks._base.verdicts import RTOL_RUN, Check, Verdict
 from verify_rates.checks.reports.result import Result
 from verify_rates.cli import main

@@ -13,17 +13,17 @@ import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Basis, Point, Study
-from verify_rates._pages.experiment import stored as storing
+from verify_rates._pages.experiment import stored_results as storing
 from verify_rates._pages.experiment.bounds import papers_claim, study_of
 from verify_rates._pages.experiment.calls import at_best_batch, at_given_batch, calls_of
 from verify_rates._pages.experiment.figure import figure_of
 from verify_rates._pages.experiment.gains import Gain, Raced, Time
-from verify_rates._pages.experiment.opening import in_order
+from verify_rates._pages.experiment.opening_race import in_order
 from verify_rates._pages.experiment.overview import overview
 from verify_rates._pages.experiment.section import section
-from verify_rates._pages.experiment.stored import Stored
+from verify_rates._pages.experiment.stored_results import Stored
 from verify_rates.cli import main
-from verify_rates.problems._tasks import default_tasks
+from verify_rates.problems._default_tasks import default_tasks
 from verify_rates.theory._experiment import BANDWIDTH, LOGISTIC, SIGMOID, Contender, Experiment, Race, Varied
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"

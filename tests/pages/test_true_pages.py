@@ -14,8 +14,8 @@ from verify_rates._pages.experiment.bounds import label_of, on_hard_functions, p
 from verify_rates._pages.experiment.calls import at_given_batch, calls_of
 from verify_rates._pages.experiment.figure import figure_of
 from verify_rates._pages.experiment.gains import Raced, value_shown
-from verify_rates._pages.experiment.opening import in_order, is_on_language
-from verify_rates._pages.experiment.stored import Stored
+from verify_rates._pages.experiment.opening_race import in_order, is_on_language
+from verify_rates._pages.experiment.stored_results import Stored
 from verify_rates.problems._data.text import MANUAL
 from verify_rates.theory.claims import ORIGINS, OWN, claims, collect
 

@@ -12,8 +12,8 @@ from bound_task import CONSTANTS, bound_task
 from scipy import stats
 
 import verify_rates as vr
-from verify_rates._pages.experiment.stored import BoundCurve
-from verify_rates._pages.proved import our_bound
+from verify_rates._pages.experiment.stored_results import BoundCurve
+from verify_rates._pages.proved_bounds import our_bound
 from verify_rates.problems.families.scalar import OneMinusCos
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.topologies import get_topology

@@ -11,7 +11,7 @@ from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import adaptive_dfl, decoupled_diloco, dgc, mt_dao, tailopt, zero_one_adam
 from verify_rates.theory.protocols import _fragments
 from verify_rates.theory.protocols._floors import DURATION, PLANE, START, Parabolas
-from verify_rates.theory.protocols._restated import RDA_KAPPA, ROBUST_DILOCO
+from verify_rates.theory.protocols._restated_steps import RDA_KAPPA, ROBUST_DILOCO
 
 BESIDE = {
     "adaptive_dfl.floor": adaptive_dfl._AT_THE_FLOOR,

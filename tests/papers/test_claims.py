@@ -191,7 +191,7 @@ def test_gradient_descent_is_certified(results):
 
 @pytest.mark.slow
 def test_a_refused_certificate_does_not_certify(monkeypatch):
-    from verify_rates.checks._by_worst_case import exact
+    from verify_rates.checks._by_worst_case import exact_evidence as exact
     from verify_rates.proofs_check.checker import Refused
 
     def refuse(*args, **options):
@@ -347,8 +347,8 @@ def test_a_malformed_claim_is_one_sentence(change, words):
 @pytest.mark.audit
 def test_rates_agree_with_the_table_of_known_rates(results):
     table = Path(__file__).parents[1] / "data" / "known_rates.csv"
-    from verify_rates.theory._letters.numbers import number
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import number
+    from verify_rates.theory._notation.symbols import parse
 
     rows = list(csv.DictReader(table.read_text().splitlines()))
     for claim_id in [i for i in IDS if re.fullmatch(r"rates\.\d+", i) and CATALOGUE[i].tight]:

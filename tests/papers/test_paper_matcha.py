@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 from verify_rates.errors import UsageError
-from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._notation.numbers import number
 from verify_rates.theory.papers import matcha
 from verify_rates.theory.papers import matcha as budget
 

@@ -13,7 +13,7 @@ from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.words import World
 from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import aet_sgd, cocoa, demo, het, resource_allocation, salientgrads, signsgd_fd
-from verify_rates.theory.protocols import _restated as restated
+from verify_rates.theory.protocols import _restated_steps as restated
 from verify_rates.theory.protocols._floors import DURATION, START, Parabolas
 
 CLAIMS = claims()

@@ -9,8 +9,8 @@ from scipy.optimize import brentq
 import verify_rates as vr
 from verify_rates.checks._by_runs.runs import define
 from verify_rates.proofs_check.scripts import of_noisy_rates
-from verify_rates.theory._letters.numbers import number
-from verify_rates.theory._theorems.unrolled import UNROLLED_FEEDBACK
+from verify_rates.theory._notation.numbers import number
+from verify_rates.theory._tightness.unrolled_delay import UNROLLED_FEEDBACK
 from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import sharp
 

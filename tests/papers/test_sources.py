@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._pages.write import page
-from verify_rates.checks import _theorems as table
-from verify_rates.checks.reports._standing import RECOLLECTION_FAILS, Standing, premises_met, standing
+from verify_rates._pages.page_writer import page
+from verify_rates.checks import _tightness_table as table
+from verify_rates.checks.reports._attribution import RECOLLECTION_FAILS, Standing, premises_met, standing
 from verify_rates.theory.claims import claims, papers, product
 from verify_rates.theory.protocols._cluster import Cluster
 from verify_rates.theory.protocols.evidence import Found

@@ -15,7 +15,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates.checks import _theorems as table
+from verify_rates.checks import _tightness_table as table
 from verify_rates.checks._base.verdicts import Verdict, judge
 from verify_rates.checks._pipeline import SUITES, evidence
 from verify_rates.checks.reports.witness import replay, stored
@@ -24,8 +24,8 @@ from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
 from verify_rates.solvers._engine.arrays import ArrayWorld
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._theorems.line import run_on_line
-from verify_rates.theory._theorems.rows import ROWS, SPECIAL_CASES
+from verify_rates.theory._tightness.rows import ROWS, SPECIAL_CASES
+from verify_rates.theory._tightness.scalar_runs import run_on_line
 from verify_rates.theory.claims import claims
 from verify_rates.theory.papers import karimireddy_2019, koloskova_2019, koloskova_2020, sharma_2026, sharp
 

@@ -11,16 +11,16 @@ import pytest
 import verify_rates as vr
 from verify_rates.checks._attacks.small_problems.search import search_small_problems
 from verify_rates.checks._base import control
-from verify_rates.checks._base.meanings import unused
-from verify_rates.checks._base.pieces.assumed import has_own_noise
+from verify_rates.checks._base.ambiguous_symbols import unused
+from verify_rates.checks._base.pieces.assumption_constants import has_own_noise
 from verify_rates.checks._base.pieces.problem import Small
 from verify_rates.checks._base.pieces.world import Sampling, SideBySide
 from verify_rates.checks._base.verdicts import PASSES, Verdict
-from verify_rates.checks._beyond_the_search import why_undecided
 from verify_rates.checks._by_runs.small.premises import Premises
 from verify_rates.checks._by_theorem.scope import Source, scope_of
 from verify_rates.checks._evidence import _controlled
-from verify_rates.checks.reports._tried import blind_spots
+from verify_rates.checks._search_limits import why_undecided
+from verify_rates.checks.reports._coverage import blind_spots
 from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.witness import replay, stored
 

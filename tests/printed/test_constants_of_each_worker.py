@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._pages.words import typeset
-from verify_rates.checks._attacks.quantified.allowed import is_allowed
-from verify_rates.checks._attacks.quantified.choices import choices
+from verify_rates._pages.claim_markdown import typeset
+from verify_rates.checks._attacks.quantifiers.admissibility import is_allowed
+from verify_rates.checks._attacks.quantifiers.choices import choices
 from verify_rates.checks._attacks.small_problems import search
 from verify_rates.checks._attacks.small_problems.search import search_small_problems
 from verify_rates.checks._base.arithmetic import formula
@@ -19,7 +19,7 @@ from verify_rates.checks._base.pieces.problem import USUAL, Small
 from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.checks._by_runs.parabolas import constants_of
 from verify_rates.checks._by_runs.small.premises import Premises
-from verify_rates.checks.reports._counterexamples.written import in_words, script_of
+from verify_rates.checks.reports._counterexamples.text_and_script import in_words, script_of
 from verify_rates.checks.reports.witness import stored
 from verify_rates.errors import UsageError
 from verify_rates.theory._quadratic.parabolas import Parabolas

@@ -6,8 +6,8 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.checks._attacks.growth.coverage import describe_unused_constant
-from verify_rates.checks._attacks.quantified.choices import choices
-from verify_rates.checks._attacks.varied import idle_symbols, unsettled_symbols, why_no_pass
+from verify_rates.checks._attacks.quantifiers.choices import choices
+from verify_rates.checks._attacks.tested_symbols import idle_symbols, unsettled_symbols, why_no_pass
 from verify_rates.checks._base.arithmetic import formula
 from verify_rates.checks._base.verdicts import PASSES, Verdict
 

@@ -7,10 +7,10 @@ from unittest.mock import patch
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks._attacks.quantified.check import _Game, check_quantified
+from verify_rates.checks._attacks.quantifiers.check import _Game, check_quantified
 from verify_rates.checks._base.verdicts import Check, Verdict
+from verify_rates.checks.reports._coverage import essentials
 from verify_rates.checks.reports._notes import on_open_step_sizes
-from verify_rates.checks.reports._tried import essentials
 from verify_rates.checks.reports.result import Result
 
 

@@ -12,7 +12,7 @@ import verify_rates as vr
 from verify_rates.checks._attacks.small_problems import search
 from verify_rates.checks._attacks.small_problems.search import find_worst_run, search_small_problems
 from verify_rates.checks._base.verdicts import Verdict, outcome
-from verify_rates.checks.reports._counterexamples.written import in_words, script_of
+from verify_rates.checks.reports._counterexamples.text_and_script import in_words, script_of
 from verify_rates.checks.reports.witness import stored
 
 EXACT = vr.Setting("smooth", per_worker=True)

@@ -6,14 +6,14 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.checks._attacks.growth.transients import falls_ever_faster
-from verify_rates.checks._attacks.quantified.allowed import is_allowed
-from verify_rates.checks._attacks.quantified.check import _Game
-from verify_rates.checks._attacks.quantified.choices import choices
-from verify_rates.checks._attacks.quantified.rays import covers_untried_values, threshold
-from verify_rates.checks._attacks.quantified.sweep import sweep_values
+from verify_rates.checks._attacks.quantifiers.admissibility import is_allowed
+from verify_rates.checks._attacks.quantifiers.check import _Game
+from verify_rates.checks._attacks.quantifiers.choices import choices
+from verify_rates.checks._attacks.quantifiers.rays import covers_untried_values, threshold
+from verify_rates.checks._attacks.quantifiers.sweep import sweep_values
 from verify_rates.checks._base.arithmetic import formula
 from verify_rates.checks._base.verdicts import PASSES, Verdict
-from verify_rates.checks._by_theorem.tuned import rate_behind
+from verify_rates.checks._by_theorem.step_size_existence import rate_behind
 from verify_rates.errors import UsageError
 
 STEP = {"gamma": "gamma <= 1/L"}

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks._attacks.quantified.check import _changes_the_count
-from verify_rates.checks._attacks.quantified.choices import choices
-from verify_rates.checks._attacks.reading import OrderReading
-from verify_rates.checks._by_theorem.tuned import rate_behind
+from verify_rates.checks._attacks.order_semantics import OrderReading
+from verify_rates.checks._attacks.quantifiers.check import _changes_the_count
+from verify_rates.checks._attacks.quantifiers.choices import choices
+from verify_rates.checks._by_theorem.step_size_existence import rate_behind
 from verify_rates.errors import UsageError
 
 ROUNDS = {"R": "N/H"}

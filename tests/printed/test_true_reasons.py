@@ -5,18 +5,18 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates._browse.readings import _contraction, reading_of
-from verify_rates.checks._attacks import chosen, orders
+from verify_rates._browse.applicability import _contraction, reading_of
+from verify_rates.checks._attacks import default_points, orders
 from verify_rates.checks._attacks.attack import attack
 from verify_rates.checks._attacks.faces.face import Face
 from verify_rates.checks._attacks.growth.evaluator import Evaluator
 from verify_rates.checks._attacks.growth.finding import untested
 from verify_rates.checks._base.verdicts import PASSES, Verdict
-from verify_rates.solvers._kinds import instead_of_repeating
+from verify_rates.solvers._step_inspection import instead_of_repeating
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._quadratic.halves import enclose
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run
+from verify_rates.theory._quadratic.two_group_moments import enclose
 
 NONCONVEX = vr.Setting("smooth", noise=True, per_worker=True)
 OF_LOCAL_SGD = "4*F0/(gamma*N) + 2*gamma*L*sigma2/n + 8*gamma**2*L**2*H*sigma2"
@@ -138,10 +138,10 @@ def test_added_noise_has_exact_moments():
     assert enclose(run)[:2] == pytest.approx((2.5, 2.5))
 
 
-@pytest.mark.parametrize(("module", "bound"), [(chosen, "R2"), (orders, "O(R2)")])
+@pytest.mark.parametrize(("module", "bound"), [(default_points, "R2"), (orders, "O(R2)")])
 def test_a_search_without_runs_gives_its_reason(module, bound, monkeypatch):
     monkeypatch.setattr(module, "search_all_problems", lambda *_, **__: untested("it cannot run this word"))
-    monkeypatch.setattr(chosen, "usual_points", lambda *_: [])
+    monkeypatch.setattr(default_points, "usual_points", lambda *_: [])
     monkeypatch.setattr(orders, "_constants_needed_at_points", lambda *_: [])
     result = checked("gd", "distance", bound, lets={"gamma": "1/L"})
     assert result.verdict is Verdict.INCONCLUSIVE

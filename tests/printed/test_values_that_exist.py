@@ -6,8 +6,8 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks._attacks.quantified.check import _Game
-from verify_rates.checks._attacks.quantified.rays import refute_every_value, stays_bad_in_the_limit
+from verify_rates.checks._attacks.quantifiers.check import _Game
+from verify_rates.checks._attacks.quantifiers.rays import refute_every_value, stays_bad_in_the_limit
 from verify_rates.checks._base.verdicts import PASSES, Verdict
 
 NONCONVEX = vr.Setting("smooth", noise=True, per_worker=True)

@@ -14,7 +14,7 @@ from scipy import sparse
 
 import verify_rates as vr
 from verify_rates._compare.question.problems import read_tasks
-from verify_rates.problems._data import clients, datasets, features, formats, remembered, tables, text
+from verify_rates.problems._data import clients, datasets, features, file_cache, formats, tables, text
 from verify_rates.problems._data.datasets import get_data
 
 RNG = np.random.default_rng(0)
@@ -346,10 +346,10 @@ def test_large_sparse_data_are_scaled_and_stay_sparse(monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("problem", [None, "logistic", "logistic(label=label)"])
-@pytest.mark.parametrize("most_kept", [0, remembered.MOST_KEPT])
+@pytest.mark.parametrize("most_kept", [0, file_cache.MOST_KEPT])
 def test_a_comparison_reads_its_file_once(problem, most_kept, monkeypatch):
     calls = []
-    monkeypatch.setattr(remembered, "MOST_KEPT", most_kept)
+    monkeypatch.setattr(file_cache, "MOST_KEPT", most_kept)
     plant(monkeypatch, datasets, "unpacked", lambda read: calls.append(1) or read)
     read_tasks(problem, saved(FRAME), None, None, [])
     assert len(calls) == 1
@@ -357,8 +357,8 @@ def test_a_comparison_reads_its_file_once(problem, most_kept, monkeypatch):
 
 def test_an_edit_is_seen_even_if_it_changes_neither_the_size_nor_the_times(monkeypatch):
     status = os.stat(saved("a,label\n1,0\n2,1\n"))
-    monkeypatch.setattr(remembered.os, "stat", lambda *_, **__: status)
-    monkeypatch.setattr(remembered.time, "time_ns", lambda: status.st_ctime_ns)
+    monkeypatch.setattr(file_cache.os, "stat", lambda *_, **__: status)
+    monkeypatch.setattr(file_cache.time, "time_ns", lambda: status.st_ctime_ns)
     assert get_data("samples.csv").A.tolist() == [[1], [2]]
     Path("samples.csv").write_text("a,label\n1,0\n3,1\n")
     assert get_data("samples.csv").A.tolist() == [[1], [3]]

@@ -8,8 +8,8 @@ import pytest
 from scipy import sparse, stats
 
 import verify_rates as vr
-from verify_rates.problems._accumulated import accumulated, is_noisy
-from verify_rates.problems._kernels.counts import draw_counts, poisson_tables
+from verify_rates.problems._gradient_accumulation import accumulated, is_noisy
+from verify_rates.problems._kernels.sample_counts import draw_counts, poisson_tables
 
 
 def own_noise():

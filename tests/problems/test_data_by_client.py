@@ -12,7 +12,7 @@ from scipy import sparse
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.problems._tasks import default_tasks
+from verify_rates.problems._default_tasks import default_tasks
 from verify_rates.solvers._sums import names_in_problem
 
 CLIENTS = np.repeat([1, 2, 10], [2, 4, 3])

@@ -9,8 +9,8 @@ import pytest
 from verify_rates import make_problem, make_term, simulate
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
+from verify_rates.problems._default_tasks import default_tasks
 from verify_rates.problems._sums.terms import TERMS
-from verify_rates.problems._tasks import default_tasks
 from verify_rates.problems.base import FAMILIES
 from verify_rates.problems.checks import check_constants
 

@@ -5,7 +5,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._compare.question.problems import read_tasks
-from verify_rates._compare.theory.hard import make_hard_twin
+from verify_rates._compare.theory.hard_tasks import make_hard_twin
 
 OPTIONS = [
     {"n": 4, "zeta2_star": 0.5},

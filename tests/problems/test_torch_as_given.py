@@ -10,9 +10,9 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._support.later import later
-from verify_rates.problems._accumulated import accumulated
-from verify_rates.problems._identity import fingerprint_of
+from verify_rates._support.lazy_imports import later
+from verify_rates.problems._digest import fingerprint_of
+from verify_rates.problems._gradient_accumulation import accumulated
 from verify_rates.problems.base import FAMILIES
 
 with later():

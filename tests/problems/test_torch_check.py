@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._support.later import later
-from verify_rates.problems._accumulated import accumulated
+from verify_rates._support.lazy_imports import later
+from verify_rates.problems._gradient_accumulation import accumulated
 from verify_rates.problems._torch import copies, data, model, problem, trial
 from verify_rates.problems.base import FAMILIES
 

@@ -11,10 +11,10 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates._arguments import userfile
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.cli import main
-from verify_rates.problems._accumulated import accumulated
-from verify_rates.problems._identity import fingerprint_of
+from verify_rates.problems._digest import fingerprint_of
+from verify_rates.problems._gradient_accumulation import accumulated
 from verify_rates.problems.base import FAMILIES
 
 with later():

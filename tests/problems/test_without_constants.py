@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.problems._accumulated import accumulated
-from verify_rates.problems._identity import fingerprint_of
+from verify_rates.problems._digest import fingerprint_of
+from verify_rates.problems._gradient_accumulation import accumulated
 from verify_rates.problems.base import FAMILIES
 
 
@@ -97,7 +97,7 @@ def test_a_start_at_a_saddle_gets_a_warning(caplog):
 
 @pytest.mark.slow
 def test_what_does_not_compile_runs_on_arrays(monkeypatch):
-    monkeypatch.setattr("verify_rates.solvers._engine.choice.SHORT_RUN_SECONDS", 0)
+    monkeypatch.setattr("verify_rates.solvers._engine.engine_choice.SHORT_RUN_SECONDS", 0)
     problem = bare(grad=functools.partial(lambda power, i, x: x**power, 3))
     assert "plain functions" in vr.simulate("gd", problem, {"gamma": 0.1}, steps=3).settings["not_compiled"]
 

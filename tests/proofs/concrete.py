@@ -15,10 +15,10 @@ import numpy as np
 
 from verify_rates.proofs_check._checker.algebra.vectors import BOTH, DEVIATION, MEAN, OWN, Form, added, deviation_of
 from verify_rates.proofs_check._checker.conditions.sums import Run
-from verify_rates.proofs_check._checker.steps.directed import DIRECTED_WORDS
+from verify_rates.proofs_check._checker.steps.directed_graphs import DIRECTED_WORDS
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS, Problem
 from verify_rates.proofs_check._checker.steps.scripts import ALL_WORDS, GRADIENTS, MIXINGS, SAMPLES, Script
-from verify_rates.proofs_check._checker.steps.summed import Summed
+from verify_rates.proofs_check._checker.steps.summed_round import Summed
 
 WORKERS, ENTRIES, DRAWS = 3, 4, 4
 ROUNDING = 1e-9  # a vector has entries of the size 1, and passes through some dozen operations in doubles

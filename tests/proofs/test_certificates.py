@@ -25,7 +25,7 @@ from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import grad, mean, prox, sqnorm
 from verify_rates.theory._lyapunov.contraction import Contraction
 from verify_rates.theory._symbolic.assumptions.classes import get_class
-from verify_rates.theory._symbolic.interpreters.initial import Fall
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Fall
 from verify_rates.theory._worst_case.solve import worst_case
 
 F = Fraction

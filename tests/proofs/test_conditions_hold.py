@@ -31,7 +31,7 @@ from concrete import (
 from verify_rates.proofs_check._checker.algebra.vectors import BOTH, DEVIATION
 from verify_rates.proofs_check._checker.clauses import CLAUSES, MEANINGS
 from verify_rates.proofs_check._checker.conditions import of_draws, of_functions, of_mixing, of_operators
-from verify_rates.proofs_check._checker.conditions.declared import BLOCK, NUMBER, POINT, admitted
+from verify_rates.proofs_check._checker.conditions.declaration import BLOCK, NUMBER, POINT, admitted
 from verify_rates.proofs_check._checker.conditions.sums import CONDITIONS
 from verify_rates.proofs_check._checker.steps.classes import NAMES
 from verify_rates.proofs_check.checker import NO_MU, Refused

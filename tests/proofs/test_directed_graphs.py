@@ -14,7 +14,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._guaranteed.assumptions import class_of
+from verify_rates._guarantees.assumptions import class_of
 from verify_rates.problems import get_problem
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._listing.of_rates import rate_lines
@@ -23,7 +23,7 @@ from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.theory._lyapunov.rounds import gains
+from verify_rates.theory._lyapunov.rounds import graph_constants
 from verify_rates.theory._lyapunov.rounds.round_question import rate_question
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._symbolic.scripts.script import GRADIENTS, Word
@@ -93,7 +93,10 @@ def ratios_of(C):
 def test_no_sum_beats_its_gain_and_some_comes_near(name, fades):
     graph = GRAPHS[name]
     R, C = matrices(graph)
-    pull, push = gains.Stochastic(hears(graph).T, is_transposed=True), gains.Stochastic(hears(graph))
+    pull, push = (
+        graph_constants.Stochastic(hears(graph).T, is_transposed=True),
+        graph_constants.Stochastic(hears(graph)),
+    )
     fade = max(pull.fade, push.fade) if fades else Fraction(1)
     for matrix, verified in ((R, pull), (C, push)):
         reached = norm_over_horizon(sums_of(matrix), len(graph), fade)
@@ -106,26 +109,31 @@ def test_no_sum_beats_its_gain_and_some_comes_near(name, fades):
 def test_the_constants_of_the_perron_vectors(name):
     R, C = matrices(GRAPHS[name])
     u, v = kept_by(R.T), kept_by(C)
-    pull, push = gains.Stochastic(hears(GRAPHS[name]).T, is_transposed=True), gains.Stochastic(hears(GRAPHS[name]))
+    pull, push = (
+        graph_constants.Stochastic(hears(GRAPHS[name]).T, is_transposed=True),
+        graph_constants.Stochastic(hears(GRAPHS[name])),
+    )
     assert u.var() <= pull.variance <= 1.02 * u.var()
     assert v.var() <= push.variance <= 1.02 * v.var()
-    low, high = gains.overlap_of(pull, push)
+    low, high = graph_constants.overlap_of(pull, push)
     assert low <= (u * v).mean() <= high <= 1.003 * low
 
 
 def test_only_an_exactly_balanced_matrix_has_the_variance_0():
     weights = hears(GRAPHS["ring"])
-    assert gains.Stochastic(weights).variance == 0
+    assert graph_constants.Stochastic(weights).variance == 0
     weights[0, 0] += 1e-15
-    assert gains.Stochastic(weights).variance > 0
+    assert graph_constants.Stochastic(weights).variance > 0
 
 
 def test_a_gain_that_doubles_get_wrong_is_not_verified(monkeypatch):
     """The Riccati equation is solved for the true gain, and a smaller one is put forward."""
-    matrix = gains.Stochastic(hears(GRAPHS["skewed"]))
+    matrix = graph_constants.Stochastic(hears(GRAPHS["skewed"]))
     seen = []
-    is_storage = gains.Stochastic._is_storage
-    monkeypatch.setattr(gains.Stochastic, "_is_storage", lambda *given: seen.append(given) or is_storage(*given))
+    is_storage = graph_constants.Stochastic._is_storage
+    monkeypatch.setattr(
+        graph_constants.Stochastic, "_is_storage", lambda *given: seen.append(given) or is_storage(*given)
+    )
     gain = matrix.gain(Fraction(1))
     *given, _ = seen[-1]
     assert is_storage(*given, gain)
@@ -134,17 +142,17 @@ def test_a_gain_that_doubles_get_wrong_is_not_verified(monkeypatch):
 
 def test_a_cycle_whose_workers_keep_nothing_is_refused():
     with pytest.raises(vr.Unsupported, match="could not be verified"):
-        gains.Stochastic(np.roll(np.eye(4), 1, 0)).gain(Fraction(1))
+        graph_constants.Stochastic(np.roll(np.eye(4), 1, 0)).gain(Fraction(1))
 
 
 def test_a_complete_graph_has_the_least_gain():
-    assert gains.Stochastic(np.ones((3, 3))).gain(Fraction(9, 10)) == gains.LEAST_CONSTANT
+    assert graph_constants.Stochastic(np.ones((3, 3))).gain(Fraction(9, 10)) == graph_constants.LEAST_CONSTANT
 
 
 @pytest.mark.slow
 def test_a_graph_whose_weights_vanish_in_doubles_is_refused():
     with pytest.raises(vr.Unsupported, match="could not be verified"):
-        gains.Stochastic(hears(skewed(48))).gain_of_push_sum(Fraction(1))
+        graph_constants.Stochastic(hears(skewed(48))).gain_of_push_sum(Fraction(1))
 
 
 # --- users' steps ----------------------------------------------------------------------------------------------------

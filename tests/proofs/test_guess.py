@@ -7,7 +7,7 @@ import pytest
 import sympy as sp
 
 from verify_rates.errors import UsageError
-from verify_rates.proofs_check._writers.guess import guess_closed_form
+from verify_rates.proofs_check._writers.formula_fit import guess_closed_form
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.scripts.of_descent import L, distance_slack, g, gamma, mu, x
 from verify_rates.proofs_check.scripts.proof import Proof, ProofError

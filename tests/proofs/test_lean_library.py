@@ -17,7 +17,7 @@ import verify_rates as vr
 from verify_rates.checks._by_runs.runs import NotApplicable, define
 from verify_rates.proofs_check.lean import source
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
-from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._notation.numbers import number
 from verify_rates.theory.claims import claims
 
 ROOT = Path(__file__).parents[2]

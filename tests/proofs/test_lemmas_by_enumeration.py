@@ -9,7 +9,7 @@ import pytest
 
 from verify_rates.proofs_check._checker.algebra.vectors import MEAN, added
 from verify_rates.proofs_check._checker.conditions.sums import CONDITIONS, Run
-from verify_rates.proofs_check._checker.steps import queues, summed
+from verify_rates.proofs_check._checker.steps import queues, summed_round
 from verify_rates.proofs_check._checker.steps.problem import CONSTANTS, Problem
 from verify_rates.proofs_check._checker.steps.scripts import WORDS, Script
 
@@ -109,7 +109,7 @@ def drift_ratios(seed, lemma):
     rng = random.Random(seed)
     steps, gradients, H = random_steps(rng, lemma), [gradient_of(rng) for _ in WORKERS], rng.randint(1, 4)
     sigma = rng.choice((0, 1, 10))
-    whole = summed.Summed(steps, START, Fraction(H), 1 - Fraction(1, H))
+    whole = summed_round.Summed(steps, START, Fraction(H), 1 - Fraction(1, H))
     assert whole.lemma == lemma
     weights = [whole.fade ** (H - 1 - j) if lemma == "proximal drift" else Fraction(1) for j in range(H)]
     weights = [weight / sum(weights) for weight in weights]
@@ -129,7 +129,7 @@ def drift_ratios(seed, lemma):
         for (w, (points, exact, _)), i in itertools.product(zip(weights, trace, strict=True), WORKERS):
             for k, (call, u) in enumerate(zip(calls, (points[i] - trace[0][0][i], momentum[i]), strict=False)):
                 terms, variance, loop = call.drift
-                left[k] += w * (1 - summed.LOOP * loop**2) * u**2
+                left[k] += w * (1 - summed_round.LOOP * loop**2) * u**2
                 for c, b, v in terms:
                     right[k] += w * c * ((value(v, registers)[i] + b * exact[i]) ** 2 + b**2 * variance * sigma**2)
     assert all(right[k] or left[k] <= 0 for k in left)

@@ -11,7 +11,7 @@ import pytest
 from verify_rates.checks._by_theorem.scope import KEPT
 from verify_rates.proofs_check._checker.check import accepted
 from verify_rates.proofs_check._checker.steps.scripts import WORDS, Script
-from verify_rates.proofs_check._checker.steps.summed import Summed
+from verify_rates.proofs_check._checker.steps.summed_round import Summed
 from verify_rates.proofs_check.checker import Refused, seal
 
 CERTIFICATE = json.loads((KEPT / "khaled_2019.thm1" / "every_H.json").read_text(encoding="utf-8"))

@@ -178,7 +178,7 @@ def test_every_constant_of_every_proof_is_broken_above():
 @pytest.mark.parametrize("name", ["error_feedback", "ef21"])
 def test_the_proved_rate_is_the_published_formula(name):
     """The scripts' w**2 and gamma, in numbers, against the formulas of the claims."""
-    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._notation.numbers import number
 
     for L, mu, eps in ((1.0, 0.1, 0.25), (3.0, 0.5, 0.01), (1.0, 0.9, 0.81)):
         values = {"L": L, "mu": mu, "eps": eps}
@@ -230,8 +230,8 @@ def _claimed():
     ("claim", "bound", "letters"), _claimed(), ids=lambda value: value if isinstance(value, str) else ""
 )
 def test_the_proved_bound_is_the_claims(claim, bound, letters):
-    from verify_rates.theory._letters.numbers import number
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import number
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.claims import claims
     from verify_rates.theory.papers import loscar
 

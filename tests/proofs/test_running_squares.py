@@ -15,8 +15,8 @@ from test_wrong_printed_rates import Hyper, Moments, two_fields
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import accepted, check_rate
-from verify_rates.proofs_check._checker.steps import squares
-from verify_rates.proofs_check._checker.steps.known import QUOTIENTS
+from verify_rates.proofs_check._checker.steps import adam_quotient
+from verify_rates.proofs_check._checker.steps.builtin_operators import QUOTIENTS
 from verify_rates.proofs_check._writers.rate_certificates import confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import Method
@@ -149,19 +149,19 @@ def test_the_lemma_of_the_long_run_is_not_assumed():
 
 
 def test_the_search_uses_the_constants_that_the_checker_proves():
-    assert 2 * math.log(squares.LARGE_ROOT / squares.LEAST_EPS) + 2 <= squares.LOGARITHM
+    assert 2 * math.log(adam_quotient.LARGE_ROOT / adam_quotient.LEAST_EPS) + 2 <= adam_quotient.LOGARITHM
     for name in ("LEAST_EPS", "LARGE_ROOT", "LOGARITHM"):
-        assert getattr(long_run, name) == getattr(squares, name)
+        assert getattr(long_run, name) == getattr(adam_quotient, name)
 
 
 @pytest.mark.parametrize(("beta", "theta"), [("9/10", "999/1000"), ("1/2", "3/4"), ("9/10", "17/20"), ("0", "9/10")])
 def test_gradients_reach_the_bound_on_the_entries_and_never_pass_it(beta, theta):
     """Cauchy-Schwarz is an equation for gradients that grow by the factor theta/beta."""
     beta, theta = Fraction(beta), Fraction(theta)
-    momentum = squares.Momentum(3, beta, 1 - beta)
-    kept = squares.RunningSquares(theta, True, 1, 2, [momentum], None, None, momentum)
+    momentum = adam_quotient.Momentum(3, beta, 1 - beta)
+    kept = adam_quotient.RunningSquares(theta, True, 1, 2, [momentum], None, None, momentum)
     g = kept.held(4)
-    m, taken = kept.newest(momentum, g), squares.Taken(kept, g)
+    m, taken = kept.newest(momentum, g), adam_quotient.Taken(kept, g)
 
     t = np.arange(1, 5001)[:, None]
     growing = float(theta / (beta or Fraction(1, 5))) ** np.maximum(t - 4800, 0)  # in the last 200 steps
@@ -170,8 +170,8 @@ def test_gradients_reach_the_bound_on_the_entries_and_never_pass_it(beta, theta)
     plain = means**2 / lfilter([float(1 - theta)], [1, -float(theta)], gradients**2, axis=0)
     corrected = plain * (1 - float(theta) ** t) / (1 - float(beta) ** t) ** 2
     for squared, bound in (
-        (plain, min(squares._largest_squares(m, taken))),
-        (corrected, squares._largest_corrected_square(m, taken)),
+        (plain, min(adam_quotient._largest_squares(m, taken))),
+        (corrected, adam_quotient._largest_corrected_square(m, taken)),
     ):
         assert 0.95 * bound < squared.max() <= bound * (1 + 1e-12)
 

@@ -10,7 +10,7 @@ from test_hypotheses_of_lemmas import COMMON, DISTANCE, NO_PROOF, PROBLEM, PROOF
 
 import verify_rates as vr
 from verify_rates.proofs_check._checker.check import accepted, unproved
-from verify_rates.proofs_check._checker.steps.fading import DOOB
+from verify_rates.proofs_check._checker.steps.fading_sums import DOOB
 from verify_rates.proofs_check._checker.steps.queues import discount
 from verify_rates.proofs_check._writers.rate_certificates import certify_rate, confirm_rate
 from verify_rates.proofs_check.checker import Refused

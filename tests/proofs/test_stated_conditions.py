@@ -16,7 +16,7 @@ from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.proofs_check.rate_checker import check_rate
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov import rate_answer
-from verify_rates.theory._symbolic.interpreters.past import Past
+from verify_rates.theory._symbolic.interpreters.draw_dependence import Past
 
 SMOOTH = "smooth_strongly_convex"
 ONE = {"mu": 0.1, "n": 1}

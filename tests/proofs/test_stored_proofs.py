@@ -7,7 +7,7 @@ import pytest
 
 from verify_rates.checks._by_theorem import scope
 from verify_rates.theory._lyapunov import stored as theorems
-from verify_rates.theory._lyapunov.state_theorem.accepted import Refused
+from verify_rates.theory._lyapunov.state_theorem.checker_verdict import Refused
 from verify_rates.theory.claims import claims
 
 pytestmark = pytest.mark.slow

@@ -13,8 +13,8 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.problems import get_problem
-from verify_rates.proofs_check._listing.alone import checked_alone, needs_code
 from verify_rates.proofs_check._listing.of_rates import rate_lines
+from verify_rates.proofs_check._listing.standalone_check import checked_alone, needs_code
 from verify_rates.proofs_check._writers.certificates import gd_certificate
 from verify_rates.proofs_check.checker import seal
 from verify_rates.theory._lyapunov.stored import FOLDER, stored_names

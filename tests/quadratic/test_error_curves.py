@@ -6,11 +6,11 @@ import pytest
 
 from verify_rates.solvers.measures import distance, grad_norm
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._quadratic.alike import enclose_alike
 from verify_rates.theory._quadratic.curves import Curve
 from verify_rates.theory._quadratic.extremes import enclose_best, stays_in_box
-from verify_rates.theory._quadratic.halves import enclose
+from verify_rates.theory._quadratic.identical_workers import enclose_alike
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run, sample
+from verify_rates.theory._quadratic.two_group_moments import enclose
 
 
 def run_of(name, hyper, problem, steps, take="best"):

@@ -12,11 +12,11 @@ from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import World
 from verify_rates.theory._lyapunov.stored import stored_theorem
-from verify_rates.theory._quadratic.forced import MOST_H, MOST_TAU, Forced, search
-from verify_rates.theory._quadratic.forced.question import repeated
+from verify_rates.theory._quadratic.lower_bounds import MOST_H, MOST_TAU, Forced, search
+from verify_rates.theory._quadratic.lower_bounds.question import repeated
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run, sample
-from verify_rates.theory._seconds.law import Law
-from verify_rates.theory._seconds.proved import law_of_theorem
+from verify_rates.theory._time_complexity.law import Law
+from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
 
 STRONG = {"n": 5, "L": 2.0, "mu": 0.05, "sigma2": 0.3, "zeta2_star": 0.7, "D": 9.0}
 NONCONVEX = {"n": 5, "L": 2.0, "sigma2": 0.3, "zeta2_sup": 0.7, "F0": 4.0, "G0": 1.5}

@@ -8,7 +8,7 @@ import pytest
 from scipy import sparse
 
 import verify_rates as vr
-from verify_rates.problems._tasks import TARGETS, default_tasks
+from verify_rates.problems._default_tasks import TARGETS, default_tasks
 from verify_rates.theory._quadratic.prediction import Forecast, matrix_free, quadratic_model
 from verify_rates.theory._quadratic.prediction.curve import arrival
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS, dense_model

@@ -12,12 +12,12 @@ import verify_rates as vr
 from verify_rates.solvers._sampling import samples_means
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._quadratic.halves import HalvesMoments, estimate
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 from verify_rates.theory._quadratic.prediction import Forecast, QuadraticModel, quadratic_model
 from verify_rates.theory._quadratic.prediction.bias import scatter_of_points
 from verify_rates.theory._quadratic.prediction.curve import arrival
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS
+from verify_rates.theory._quadratic.two_group_moments import HalvesMoments, estimate
 
 EXACT = 1e-8
 RENEWAL = 0.02  # a compressor's noise is interpolated between the recorded times

@@ -9,7 +9,7 @@ from from_pepit import EXAMPLES
 from questions import drawn
 
 import verify_rates as vr
-from verify_rates.theory._sdp import facial, newton
+from verify_rates.theory._sdp import facial_reduction, newton
 from verify_rates.theory._sdp import strategy as refine
 from verify_rates.theory._sdp.cones import blocks_of, products, triangle
 from verify_rates.theory._sdp.conic import Conic, compressed
@@ -56,14 +56,14 @@ def of_order_two(rows, gain):
 
 
 def test_products_with_an_unbounded_vector_are_free_numbers():
-    face = facial.reduced(of_order_two([[1, 1, 0]], [0, 1, 0]), np.zeros((2, 0)))
+    face = facial_reduction.reduced(of_order_two([[1, 1, 0]], [0, 1, 0]), np.zeros((2, 0)))
     assert face.conic.orders == (1, 0) and face.conic.A.toarray().tolist() == [[1, 1]]
-    assert next(facial.relaxations(of_order_two([[1, 0, 0], [1, 1, 0]], [1, 0, 0])))[1].tolist() == [0]
-    assert facial.reduced(of_order_two([[1, 1, 1]], [1, 0, 0]), np.zeros((2, 0))) is None
+    assert next(facial_reduction.relaxations(of_order_two([[1, 0, 0], [1, 1, 0]], [1, 0, 0])))[1].tolist() == [0]
+    assert facial_reduction.reduced(of_order_two([[1, 1, 1]], [1, 0, 0]), np.zeros((2, 0))) is None
 
 
 def test_a_small_product_is_not_absent():
-    assert facial.reduced(of_order_two([[1, 0, 0]], [1, 1e-9, 0]), np.zeros((2, 0))) is None
+    assert facial_reduction.reduced(of_order_two([[1, 0, 0]], [1, 1e-9, 0]), np.zeros((2, 0))) is None
 
 
 @pytest.mark.slow

@@ -15,10 +15,10 @@ from questions import Hyper, State, drawn, reference, resolvent_steps
 from shipped import shipped
 
 import verify_rates as vr
-from verify_rates._browse.readings import _small
+from verify_rates._browse.applicability import _small
 from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.theory._sdp.precise import high_precision
-from verify_rates.theory._symbolic.assemble import Assembler
+from verify_rates.theory._symbolic.assembly import Assembler
 from verify_rates.theory._symbolic.assumptions.classes import class_names, get_class
 from verify_rates.theory._worst_case import solution
 from verify_rates.theory._worst_case.instances.instance import Instance

@@ -9,14 +9,14 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.problems import get_problem
-from verify_rates.solvers._engine.ages import Ages
 from verify_rates.solvers._engine.arrays import ArrayWorld, SumWorld
 from verify_rates.solvers._engine.plan import generators, twins
-from verify_rates.solvers._kinds import words_that
-from verify_rates.solvers._operators.built_in import OPERATORS
-from verify_rates.solvers._operators.declared import BuiltIn
-from verify_rates.solvers._traced.tracer import WORDS
-from verify_rates.solvers._traits import OF_WORDS, SHIFT, Sign, traits_of
+from verify_rates.solvers._engine.staleness import Ages
+from verify_rates.solvers._operators.builtin_operators import OPERATORS
+from verify_rates.solvers._operators.declaration import BuiltIn
+from verify_rates.solvers._step_inspection import words_that
+from verify_rates.solvers._tracing.tracer import WORDS
+from verify_rates.solvers._word_traits import OF_WORDS, SHIFT, Sign, traits_of
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import Method, get_method
 

@@ -12,7 +12,7 @@ from scipy import sparse
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.solvers import compressors
-from verify_rates.solvers._own import reads
+from verify_rates.solvers._user_errors import reads
 from verify_rates.solvers.topologies import get_topology
 
 STAR = np.eye(6) - nx.laplacian_matrix(nx.star_graph(5)).toarray() / 7  # Metropolis would divide by 6

@@ -1,6 +1,6 @@
 """A fingerprint loads nothing that a library would load only on demand."""
 
-from verify_rates.solvers._traced.outside import fingerprint, of_library
+from verify_rates.solvers._tracing.side_effects import fingerprint, of_library
 
 
 class Lazy(dict):

@@ -8,10 +8,10 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._support.ignored import IgnoredWarning
+from verify_rates._support.ignored_warning import IgnoredWarning
 from verify_rates.solvers import _layouts as layouts
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._notation.numbers import number
 
 ROUNDING = 1e-10  # of a few dozen steps
 SGD = {"adam": 0, "H": 3}

@@ -7,8 +7,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers._inferred import sample_hypers
-from verify_rates.solvers._traced.latex import update_rule
+from verify_rates.solvers._start_and_rounds import sample_hypers
+from verify_rates.solvers._tracing.latex import update_rule
 from verify_rates.solvers.method import get_method, methods
 
 RNG, BETA, SHARE = np.random.default_rng(0), 0.99, 1.0

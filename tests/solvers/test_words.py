@@ -11,7 +11,7 @@ from verify_rates.solvers._chunks import dct_basis, largest_divisor
 from verify_rates.solvers._engine.arrays import ArrayWorld
 from verify_rates.solvers._engine.plan import generators, twins
 from verify_rates.solvers._engine.run import simulate
-from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import (

@@ -16,7 +16,7 @@ from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
 from verify_rates.theory._lyapunov.state_theorem.attack import Attack
-from verify_rates.theory._lyapunov.state_theorem.read_back import read_theorem
+from verify_rates.theory._lyapunov.state_theorem.text_parser import read_theorem
 
 pytestmark = pytest.mark.slow
 

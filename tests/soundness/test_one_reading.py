@@ -16,11 +16,11 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._arguments.userfile import local_sources
-from verify_rates.checks._base.trust import Broken, vouch
+from verify_rates.checks._base.declaration_checks import Broken, vouch
 from verify_rates.problems.base import FAMILIES
 from verify_rates.proofs_check._writers.certificates import confirm
-from verify_rates.solvers._kernels.cache import values_key
-from verify_rates.solvers._traced.outside import effects_of
+from verify_rates.solvers._kernels.cache_keys import values_key
+from verify_rates.solvers._tracing.side_effects import effects_of
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._symbolic.vectors.algebra import binary_literals, typed
 

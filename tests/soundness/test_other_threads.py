@@ -8,8 +8,8 @@ import numpy as np
 import pytest
 from scipy import stats
 
-from verify_rates.solvers._traced import outside
-from verify_rates.solvers._traced.outside import OWN_DRAWS, effects_of
+from verify_rates.solvers._tracing import side_effects
+from verify_rates.solvers._tracing.side_effects import OWN_DRAWS, effects_of
 
 
 def quiet():
@@ -48,7 +48,7 @@ def test_nor_are_those_of_a_thread_that_never_rests(draw, company, monkeypatch):
         other_thread(draw)
         return quiet()
 
-    monkeypatch.setattr(outside.time, "sleep", lambda _: other_thread(draw))
+    monkeypatch.setattr(side_effects.time, "sleep", lambda _: other_thread(draw))
     assert effects_of(quiet, call).flaw == ""
 
 

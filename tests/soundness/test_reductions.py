@@ -9,10 +9,10 @@ import pytest
 import verify_rates as vr
 from verify_rates.checks._base.reductions import Direction, Reduction, reduced
 from verify_rates.checks._base.verdicts import Check, Verdict, outcome
-from verify_rates.checks._by_worst_case.exact import replay_instance
-from verify_rates.theory._letters.numbers import exact, holds, number
-from verify_rates.theory._letters.schedules import schedule
-from verify_rates.theory._letters.symbols import parse
+from verify_rates.checks._by_worst_case.exact_evidence import replay_instance
+from verify_rates.theory._notation.numbers import exact, holds, number
+from verify_rates.theory._notation.schedules import schedule
+from verify_rates.theory._notation.symbols import parse
 
 AROUND = ["smooth_quasi_strongly_convex", "secant_error_bound", "convex_quadratic_growth"]
 

@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates._support.ignored import IgnoredWarning
+from verify_rates._support.ignored_warning import IgnoredWarning
 from verify_rates.cli import main
 from verify_rates.proofs_check._writers.certificates import certify, check
 from verify_rates.proofs_check._writers.chains import certify_chain
@@ -197,7 +197,7 @@ def test_a_narrower_class_gets_no_worse_rate(L):
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore::verify_rates._support.ignored.IgnoredWarning")
+@pytest.mark.filterwarnings("ignore::verify_rates._support.ignored_warning.IgnoredWarning")
 @pytest.mark.parametrize("steps", [1, 2])
 @pytest.mark.parametrize(
     ("idle", "using", "assumed", "clause"),

@@ -14,13 +14,13 @@ import verify_rates as vr
 from verify_rates.checks._attacks.small_problems.evaluator import Evaluator
 from verify_rates.checks._attacks.small_problems.local_search import LocalSearch
 from verify_rates.checks._base.letters import NotApplicable
-from verify_rates.checks._base.pieces.assumed import constant_of_parabolas
+from verify_rates.checks._base.pieces.assumption_constants import constant_of_parabolas
 from verify_rates.checks._base.pieces.problem import Small
 from verify_rates.checks._base.pieces.world import Sampling, SideBySide
 from verify_rates.checks._base.verdicts import Verdict, outcome
 from verify_rates.checks._by_runs.small.check import check_small
 from verify_rates.solvers._engine.arrays import ArrayWorld
-from verify_rates.solvers._inferred import sample_hypers
+from verify_rates.solvers._start_and_rounds import sample_hypers
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._quadratic.parabolas import Parabolas

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks._base.trust import Broken, vouch
-from verify_rates.theory._choose.planner import problem_constants
+from verify_rates.checks._base.declaration_checks import Broken, vouch
+from verify_rates.theory._planning.planner import problem_constants
 
 SIGNS = np.array([-1.0, 1.0])
 KNOWN = dict(L=1, mu=0.9, L_max=1, mu_min=0.9, f_star=0, x_star=[0], sigma2_star=1, sigma2_sup=1, zeta2_star=0)

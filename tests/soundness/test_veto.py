@@ -8,10 +8,10 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.checks._base.verdicts import Check, State, Verdict
-from verify_rates.checks._by_worst_case import exact
+from verify_rates.checks._by_worst_case import exact_evidence
 from verify_rates.checks._by_worst_case.guard import UNGUARDED, guarded
 from verify_rates.checks._by_worst_case.members import SHAPES, Member
-from verify_rates.solvers._traced.program import Program
+from verify_rates.solvers._tracing.program import Program
 from verify_rates.theory._symbolic.assumptions.classes import class_names, get_class
 from verify_rates.theory._worst_case import solve
 from verify_rates.theory._worst_case.instances.instance import Instance
@@ -92,14 +92,14 @@ def test_a_tracer_that_misreads_the_step_is_caught(measure, bound, monkeypatch):
 
 
 def test_a_run_of_the_engine_above_the_upper_end_vetoes(monkeypatch):
-    check_worst_case = exact.check_worst_case
+    check_worst_case = exact_evidence.check_worst_case
 
     def too_low(claim, point, guard):
         return replace(check_worst_case(claim, point), lower=0.0, upper=0.01)
 
     runs = [{"problem": {"name": "quadratic", "L": 1, "mu": 0.5, "n": 1}, "gamma": 1, "N": 1}]
     assert checked(runs=runs).verdict is Verdict.CERTIFIED
-    monkeypatch.setattr(exact, "check_worst_case", too_low)
+    monkeypatch.setattr(exact_evidence, "check_worst_case", too_low)
     result = checked(runs=runs)
     assert result.verdict is Verdict.INCONCLUSIVE
     assert "a run reaches" in result.message

@@ -13,7 +13,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks.reports._counterexamples.written import script_of
+from verify_rates.checks.reports._counterexamples.text_and_script import script_of
 from verify_rates.checks.reports.witness import stored
 from verify_rates.solvers.method import Method
 

@@ -19,7 +19,7 @@ from verify_rates.proofs_check._checker.steps.problem import CONSTANTS
 from verify_rates.proofs_check._writers.certificates import confirm
 from verify_rates.proofs_check._writers.rate_certificates import certificate_of
 from verify_rates.proofs_check.checker import Refused, seal
-from verify_rates.theory._lyapunov.readable import lemmas
+from verify_rates.theory._lyapunov.proof_text import lemmas
 from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
 from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
 from verify_rates.theory._lyapunov.stored import FOLDER, stored_theorem

@@ -3,12 +3,12 @@
 import numpy as np
 
 import verify_rates as vr
-from verify_rates.solvers._engine.ages import Ages
 from verify_rates.solvers._engine.arrays import ArrayWorld
 from verify_rates.solvers._engine.plan import generators, twins
+from verify_rates.solvers._engine.staleness import Ages
 from verify_rates.solvers.compressors import get_compressor
 
-OF_OPERATIONS = ("verify_rates.solvers.words", "verify_rates.solvers._operators.built_in")
+OF_OPERATIONS = ("verify_rates.solvers.words", "verify_rates.solvers._operators.builtin_operators")
 
 
 def within_a_step():

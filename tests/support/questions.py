@@ -7,9 +7,9 @@ from fractions import Fraction
 from typing import NamedTuple
 
 import verify_rates as vr
-from verify_rates.proofs_check._writers.exactly import Rows
-from verify_rates.proofs_check._writers.flat import flat_cancelled
+from verify_rates.proofs_check._writers.flat_directions import flat_cancelled
 from verify_rates.proofs_check._writers.multipliers import _inequalities, _without_idle_answers
+from verify_rates.proofs_check._writers.rational_multipliers import Rows
 from verify_rates.proofs_check._writers.trace import trace
 from verify_rates.proofs_check.checker import Statement, Sum
 from verify_rates.theory._sdp.precise import chain_solver as precise

@@ -11,20 +11,20 @@ import numpy as np
 import pytest
 from shipped import shipped
 
-from verify_rates._browse.readings import _worst_case, reading_of
+from verify_rates._browse.applicability import _worst_case, reading_of
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
 from verify_rates.proofs_check._writers.certificates import certify_contraction, confirm
 from verify_rates.proofs_check._writers.multipliers import INFLATION
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers._engine.run import simulate
-from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import PerWorker, Shared, grad, mean, optimum, spread, sqnorm
 from verify_rates.theory._lyapunov.contraction import contraction
-from verify_rates.theory._lyapunov.numerical.verified import AGREE
+from verify_rates.theory._lyapunov.numerical.verified_contraction import AGREE
 from verify_rates.theory._symbolic.assumptions.inputs import exact_hypers, setting_of
-from verify_rates.theory._symbolic.reachable.reach import reach
+from verify_rates.theory._symbolic.reachable.invariants import reach
 from verify_rates.theory._worst_case.solve import worst_case
 
 MU = 0.1

@@ -9,14 +9,14 @@ from typing import NamedTuple
 import pytest
 
 from verify_rates.checks._base.verdicts import Verdict, outcome
-from verify_rates.checks._by_worst_case.exact import check_worst_case, replay_instance
+from verify_rates.checks._by_worst_case.exact_evidence import check_worst_case, replay_instance
 from verify_rates.checks._pipeline import check
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import PerWorker, Shared, chance, grad, mean, optimum, spread, sqnorm
 from verify_rates.theory._lyapunov.contraction import contraction
 from verify_rates.theory._symbolic.assumptions.inputs import exact_hypers, setting_of
-from verify_rates.theory._symbolic.reachable.reach import reach, start_of_runs
+from verify_rates.theory._symbolic.reachable.invariants import reach, start_of_runs
 from verify_rates.theory._worst_case.solve import worst_case
 from verify_rates.theory.claims import Claim, Setting
 from verify_rates.theory.papers.scaffnew import CLAIMS, scaffnew_lyapunov

@@ -10,7 +10,7 @@ import pytest
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._symbolic.assumptions.mixing import exact_matrix
-from verify_rates.theory._symbolic.interpreters.apart import ApartWorld
+from verify_rates.theory._symbolic.interpreters.separate_workers import ApartWorld
 from verify_rates.theory._worst_case.solve import worst_case
 
 RTOL = 1e-6

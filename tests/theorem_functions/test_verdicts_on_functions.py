@@ -11,15 +11,15 @@ import theorem_traps as traps
 
 import verify_rates as vr
 from verify_rates import norm, sq
-from verify_rates.checks._programs.answer import explain, judge
-from verify_rates.checks._programs.running.trial import Sides, Statement
-from verify_rates.checks._programs.searching.confirmation import confirm
-from verify_rates.checks._programs.searching.findings import WHOLE, Finding
-from verify_rates.checks._programs.searching.local import LocalSearch, note
-from verify_rates.checks._programs.searching.long_runs import LongRuns
-from verify_rates.checks._programs.searching.orders import Ray
-from verify_rates.checks._programs.searching.runner import Runner
-from verify_rates.checks._programs.searching.samples import bound_mean
+from verify_rates.checks._theorem_functions.answer import explain, judge
+from verify_rates.checks._theorem_functions.execution.trial import Sides, Statement
+from verify_rates.checks._theorem_functions.search.confirmation import confirm
+from verify_rates.checks._theorem_functions.search.findings import WHOLE, Finding
+from verify_rates.checks._theorem_functions.search.local_search import LocalSearch, note
+from verify_rates.checks._theorem_functions.search.long_runs import LongRuns
+from verify_rates.checks._theorem_functions.search.orders import Ray
+from verify_rates.checks._theorem_functions.search.runner import Runner
+from verify_rates.checks._theorem_functions.search.samples import bound_mean
 
 pytestmark = pytest.mark.slow
 

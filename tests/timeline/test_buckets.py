@@ -6,7 +6,7 @@ from shipped import shipped
 from test_timeline import differ, needed
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory._inputs.traces import constant
+from verify_rates.theory._measurements.traces import constant
 from verify_rates.theory._timeline import round_seconds_by_simulation, timeline
 from verify_rates.theory._timeline.collectives import collective
 from verify_rates.theory._timeline.networks import run_along

@@ -20,7 +20,7 @@ from click.testing import CliRunner
 from verify_rates._plots import gantt
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory._inputs.traces import markov
+from verify_rates.theory._measurements.traces import markov
 from verify_rates.theory._timeline import timeline
 from verify_rates.theory._timeline.networks import along
 from verify_rates.theory._timeline.tasks import chrome

@@ -13,7 +13,7 @@ from test_timeline import _program, needed
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import PerWorker, Shared
-from verify_rates.theory._letters import units
+from verify_rates.theory._notation import units
 from verify_rates.theory._timeline import round_seconds_by_simulation, timeline
 from verify_rates.theory._timeline.tasks import replay
 from verify_rates.theory._timeline.tasks.cycles import cycle_ratio

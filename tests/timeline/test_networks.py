@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory._inputs.traces import (
+from verify_rates.theory._measurements.traces import (
     Trace,
     constant,
     generate,

@@ -21,7 +21,7 @@ from verify_rates._plots.data import accuracy_arguments, data_time_to_accuracy
 from verify_rates._plots.history import positions
 from verify_rates.cli import main
 from verify_rates.solvers.method import methods
-from verify_rates.theory._choose import pace, utilisation
+from verify_rates.theory._planning import step_times, utilisation
 
 NETWORK = {"compute": "200ms", "latency": "1s", "bandwidth": "100Mbit/s", "size": "50MB"}
 OPTIONS = [word for name, value in NETWORK.items() for word in (f"--{name}", value)]
@@ -97,7 +97,7 @@ def test_a_plan_prices_numbers_of_any_width():
 def test_a_ring_that_nobody_asked_for_is_named_if_it_doubles_the_price(latency, is_told):
     done = CliRunner().invoke(main, ["timeline", "gd", "--workers", "4", *OPTIONS, "--latency", f"{latency}s"])
     assert ("one transfer in place of a ring, 5.2 s" in done.output) == is_told
-    scope = utilisation._scope(pace.Network(0.2, latency, 1e8, "50MB", 4), ())
+    scope = utilisation._scope(step_times.Network(0.2, latency, 1e8, "50MB", 4), ())
     assert ("12.2 s here, but 5.2 s by compare's default" in scope) == is_told
 
 

@@ -23,8 +23,8 @@ import pytest
 from waiting import HUNG
 
 from verify_rates._plots import gantt
-from verify_rates.theory._inputs.profiles import read_profile
-from verify_rates.theory._inputs.traces import markov
+from verify_rates.theory._measurements.profiles import read_profile
+from verify_rates.theory._measurements.traces import markov
 from verify_rates.theory._timeline import timeline
 from verify_rates.theory._timeline.networks import along
 from verify_rates.theory._timeline.tasks import chrome

@@ -11,7 +11,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.theory._inputs.models import Model
+from verify_rates.theory._measurements.models import Model
 from verify_rates.theory.protocols._streams import fifo
 
 

@@ -11,7 +11,7 @@ import pytest
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._traced.clock import Clock
+from verify_rates.solvers._tracing.time_dependence import Clock
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import PerWorker, Shared, SharedQueue, chance, compress, delay, each, grad, mean
 from verify_rates.theory._timeline import coins, round_seconds_by_simulation, timeline

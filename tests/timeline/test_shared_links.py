@@ -11,8 +11,8 @@ from click.testing import CliRunner
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory._timeline import shared, timeline
-from verify_rates.theory._timeline.shared import SharedTimeLine
+from verify_rates.theory._timeline import shared_links, timeline
+from verify_rates.theory._timeline.shared_links import SharedTimeLine
 from verify_rates.theory._timeline.tasks import chrome
 
 RTOL = 1e-9  # a pattern that repeats: sums of at most some thousands of times
@@ -94,7 +94,7 @@ def test_rounds_that_nothing_follows_do_not_count(monkeypatch):
     """Without the cut the last transfers have the link for themselves."""
     hyper, given = {"tau": 3}, {"compute": 0.2, "latency": 0.0, "bandwidth": 8, "size": 1.0}
     assert timeline("dd_ef_sgd", hyper, link="fair", **given).seconds_per_round == pytest.approx(1.0, rel=RTOL_MEAN)
-    real = shared._played
+    real = shared_links._played
 
     def uncut(tasks, costs, rounds, per_round):
         events, ends = real(tasks, costs, rounds, per_round)
@@ -102,7 +102,7 @@ def test_rounds_that_nothing_follows_do_not_count(monkeypatch):
         assert len(ends) < rounds
         return events, np.maximum.accumulate(arrives)
 
-    monkeypatch.setattr(shared, "_played", uncut)
+    monkeypatch.setattr(shared_links, "_played", uncut)
     gaps = np.diff(uncut(*_question(hyper, given), 64, 1)[1])
     assert gaps[-1] < 0.9 * gaps[len(gaps) // 2 :].mean()
 
@@ -115,9 +115,9 @@ def _question(hyper, given):
 
 
 def test_a_pattern_has_to_last():
-    assert shared._pattern(np.array([1.0, 2.0] * 20)) == 2
-    assert shared._pattern(np.array([5.0, 1.0, 1.0, 1.0, 1.0] * 8)) == 5  # the last ones are alike by chance
-    assert shared._pattern(np.random.default_rng(0).random(60)) == 0
+    assert shared_links._pattern(np.array([1.0, 2.0] * 20)) == 2
+    assert shared_links._pattern(np.array([5.0, 1.0, 1.0, 1.0, 1.0] * 8)) == 5  # the last ones are alike by chance
+    assert shared_links._pattern(np.random.default_rng(0).random(60)) == 0
 
 
 @pytest.mark.slow

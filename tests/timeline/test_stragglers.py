@@ -14,7 +14,7 @@ from scipy import integrate, stats
 
 from verify_rates.cli import main
 from verify_rates.errors import UsageError
-from verify_rates.theory._inputs.profiles import Profile
+from verify_rates.theory._measurements.profiles import Profile
 from verify_rates.theory._timeline import stragglers as module
 from verify_rates.theory._timeline import timeline
 from verify_rates.theory._timeline.stragglers import durations, stragglers

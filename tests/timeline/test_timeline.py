@@ -12,7 +12,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers import method as registry
 from verify_rates.solvers.method import method, methods
 from verify_rates.solvers.words import PerWorker, Shared, chance, compress, gossip, grad, mean, spread
-from verify_rates.theory._letters import units
+from verify_rates.theory._notation import units
 from verify_rates.theory._timeline import EventGraph, round_seconds_by_simulation, timeline
 from verify_rates.theory._timeline.question import asked
 from verify_rates.theory._timeline.tasks import replay
@@ -81,7 +81,7 @@ def needed(name):
 
 
 def words_of(name):
-    from verify_rates.solvers._kinds import check_kinds
+    from verify_rates.solvers._step_inspection import check_kinds
 
     m = methods()[name]
     return check_kinds(m, m.hypers(**dict.fromkeys({"gamma"} & set(m.hyper._fields), 0.0), **needed(name)))

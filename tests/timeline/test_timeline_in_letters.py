@@ -10,7 +10,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._time_complexity.step_price import Network
 
 ENTRIES = 1000
 CASES = [

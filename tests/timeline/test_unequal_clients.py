@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline.random_pace import SAMPLE
 
 pytestmark = pytest.mark.slow

@@ -9,10 +9,10 @@ import sympy as sp
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-from verify_rates.theory._formulas import formula as search
-from verify_rates.theory._formulas.field import ONE, ZERO, Combination, Quotient, near
-from verify_rates.theory._formulas.forms import inner
-from verify_rates.theory._formulas.question import letter_question
+from verify_rates.theory._closed_forms import formula as search
+from verify_rates.theory._closed_forms.field import ONE, ZERO, Combination, Quotient, near
+from verify_rates.theory._closed_forms.forms import inner
+from verify_rates.theory._closed_forms.question import letter_question
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 
 gamma, mu, epsilon, r, L = sp.symbols("gamma mu epsilon r L")
@@ -220,7 +220,7 @@ def test_a_word_that_formulas_do_not_list_is_refused_by_name():
 
 
 def test_the_scripts_give_the_facts_of_the_released_words():
-    from verify_rates.theory._formulas.reading import MINIMISER, Fact, LetterRound, LetterWorld
+    from verify_rates.theory._closed_forms.symbolic_round import MINIMISER, Fact, LetterRound, LetterWorld
 
     problem = letter_question(Statement(answer("feedback").statement), is_worst_case=False).problem
     scripted = LetterRound(problem)

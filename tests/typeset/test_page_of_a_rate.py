@@ -12,7 +12,7 @@ from with_tex import compiled
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-from verify_rates.theory._lyapunov.readable import numbers
+from verify_rates.theory._lyapunov.proof_text import numbers
 from verify_rates.theory._typeset.numbers import exactly, rounded
 from verify_rates.theory._typeset.text import Display
 

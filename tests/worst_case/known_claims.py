@@ -12,7 +12,7 @@ import test_known_rates as known
 from from_pepit import EXAMPLES
 
 from verify_rates.checks._base.verdicts import RTOL_SDP
-from verify_rates.checks._by_worst_case.exact import NOTHING
+from verify_rates.checks._by_worst_case.exact_evidence import NOTHING
 from verify_rates.theory.claims import Claim
 from verify_rates.theory.protocols.evidence import Found
 

@@ -11,7 +11,7 @@ import numpy as np
 import pytest
 from shipped import shipped
 
-from verify_rates._browse.readings import _small, readings
+from verify_rates._browse.applicability import _small, readings
 from verify_rates.checks._base.verdicts import Verdict
 from verify_rates.checks._pipeline import check
 from verify_rates.checks.reports.witness import replay, stored

@@ -33,7 +33,7 @@ from verify_rates.solvers.words import (
     sqnorm,
 )
 from verify_rates.theory._lyapunov.contraction import contraction
-from verify_rates.theory._symbolic.interpreters.initial import Fall
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Fall
 from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory._worst_case.solve import worst_case
 
@@ -971,7 +971,7 @@ def test_an_end_without_searches_is_one_sided(monkeypatch):
     """
     from dataclasses import replace
 
-    from verify_rates.theory._worst_case import ends
+    from verify_rates.theory._worst_case import two_bounds as ends
 
     honest = ends.solved
     monkeypatch.setattr(ends, "solved", lambda question: replace(made := honest(question), lower=made.lower / 2))

@@ -3,8 +3,8 @@
 import pytest
 
 import verify_rates as vr
-from verify_rates.checks._by_worst_case.exact import hyper_of, start_of
-from verify_rates.checks._by_worst_case.noisy import bound_at
+from verify_rates.checks._by_worst_case.exact_evidence import hyper_of, start_of
+from verify_rates.checks._by_worst_case.noisy_claims import bound_at
 from verify_rates.theory.claims import claims
 
 ONE_FUNCTION = {"zeta2_sup": 0}

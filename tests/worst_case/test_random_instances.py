@@ -12,7 +12,7 @@ import verify_rates as vr
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import Kind, World
-from verify_rates.theory._worst_case import random_ends
+from verify_rates.theory._worst_case import random_bounds
 from verify_rates.theory._worst_case.instances.instance import Instance
 
 NONCONVEX = {"functions": "smooth", "initial": "function_gap", "measure": "grad_norm", "zeta2_sup": 0}
@@ -166,7 +166,7 @@ def test_one_function_explains_all_outcomes(name):
 
 
 def test_without_the_rows_between_outcomes_no_function_does(monkeypatch):
-    monkeypatch.setattr(random_ends._Growing, "grow", lambda self, z: False)
+    monkeypatch.setattr(random_bounds._Growing, "grow", lambda self, z: False)
     instance = vr.worst_case("gd", {"gamma": 0.5}, steps=5, n=1, sigma2=10, take="mean", **NONCONVEX).instance
     assert worst_of_all_outcomes(instance) > 1e-6
     with pytest.raises(vr.UsageError, match="between two outcomes"):
@@ -281,7 +281,7 @@ def test_other_classes_have_instances_too(name, hyper, problem):
 def test_a_quadratic_is_the_instance_where_the_search_takes_too_long(monkeypatch):
     job = {"method": "local_sgd", "hyper": {"gamma": 0.5, "H": 2}, "steps": 4, "n": 4, "sigma2": 10, **NONCONVEX}
     best = vr.worst_case(**job)
-    monkeypatch.setattr(random_ends, "USUAL_WORK", 1e5)
+    monkeypatch.setattr(random_bounds, "USUAL_WORK", 1e5)
     found = vr.worst_case(**job)
     assert 0.1 * best.lower < found.lower < best.lower
     assert found.instance.statement["functions"] == "smooth"

@@ -12,17 +12,17 @@ from shipped import splitting
 
 import verify_rates as vr
 from verify_rates._arguments import userfile
-from verify_rates._browse.readings import _READINGS, reading_of
+from verify_rates._browse.applicability import _READINGS, reading_of
 from verify_rates.checks._base.verdicts import Verdict, outcome
 from verify_rates.checks._by_runs.runs import check_run
-from verify_rates.checks._by_worst_case.exact import check_worst_case, replay_instance
+from verify_rates.checks._by_worst_case.exact_evidence import check_worst_case, replay_instance
 from verify_rates.cli import main
 from verify_rates.problems._sums.members import CLASSES, member
 from verify_rates.problems._sums.terms import TERMS, classes_around
 from verify_rates.solvers._sums import as_text, terms_of, usual_sum
 from verify_rates.solvers.method import Method
-from verify_rates.theory._own_terms import contradiction
 from verify_rates.theory._symbolic.assumptions.classes import get_class
+from verify_rates.theory._user_terms import contradiction
 from verify_rates.theory.papers.splitting import CLAIMS
 
 COMPOSITE = "f: smooth_strongly_convex + h: convex"

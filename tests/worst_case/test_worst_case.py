@@ -21,7 +21,7 @@ from verify_rates.solvers.words import Kind, Shared, World, chance, compress, gr
 from verify_rates.theory._sdp.cones import products
 from verify_rates.theory._sdp.conic import Conic
 from verify_rates.theory._symbolic import interior
-from verify_rates.theory._symbolic.assemble import sparse_products
+from verify_rates.theory._symbolic.assembly import sparse_products
 from verify_rates.theory._symbolic.interpreters.steps import run
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.vectors.algebra import Vec, exact
@@ -665,7 +665,7 @@ def test_a_changed_step_function_is_noticed():
 
 
 def test_a_missing_interpolation_row_is_noticed(monkeypatch):
-    from verify_rates.theory._symbolic.assemble import Assembler
+    from verify_rates.theory._symbolic.assembly import Assembler
 
     honest = Assembler.interpolation
 
@@ -681,7 +681,7 @@ def test_a_missing_interpolation_row_is_noticed(monkeypatch):
 
 def _solved(conic):
     from verify_rates.theory._sdp import backends
-    from verify_rates.theory._sdp import verify as bounds
+    from verify_rates.theory._sdp import verified_bounds as bounds
 
     raw = backends.solve_conic(conic, 1e-8, "CLARABEL")  # a margin that covers any machine's rounding
     return raw, bounds
@@ -985,7 +985,7 @@ def test_large_is_not_unbounded(gamma, N):
 def test_scalars_that_nearly_balance_count(conic):
     """What function values leave over, within rounding of large multipliers, is added to the upper end."""
     from verify_rates.theory._sdp import backends
-    from verify_rates.theory._sdp import verify as bounds
+    from verify_rates.theory._sdp import verified_bounds as bounds
 
     raw = backends.solve_conic(conic, 1e-9, "CLARABEL")
     dual = bounds.upper(conic, raw)

@@ -8,8 +8,8 @@ reading    ``rounds/`` writes one round as scripts, and says what V may read.  `
 program    ``proof/`` poses the inequalities that V must meet, and checks a solver's numbers in fractions.
 search     ``find_theorem/`` proposes a theorem in letters, and ``prove_theorem/`` proves it.
            ``lemmas/`` seeks a second proof, which a referee can follow line by line.
-           ``long/`` takes long rounds.  ``numerical/`` searches in doubles, where scripts refuse the question.
-statement  ``state_theorem/`` words what the checker accepted.  ``readable/`` writes V for the page.
+           ``long_rounds/`` takes long rounds.  ``numerical/`` searches in doubles, where scripts refuse the question.
+statement  ``state_theorem/`` words what the checker accepted.  ``proof_text/`` writes V for the page.
 answer     ``job`` chooses the prover, and ``rate_answer`` makes the ``Rate`` of ``rate_result``.
            ``gate`` has the independent checker accept it, and words it from what was accepted.
            ``schedules/`` answers for steps that change with t, and ``noiseless/`` for the older doors.

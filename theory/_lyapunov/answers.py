@@ -6,8 +6,8 @@ import enum
 import math
 from collections.abc import Iterator, Mapping
 
-from verify_rates._support.plain import Plain
-from verify_rates.theory._letters.told import ACCEPTED, UNCHECKED, Told
+from verify_rates._support.plain_data import Plain
+from verify_rates.theory._notation.result_base import ACCEPTED, UNCHECKED, Told
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.reachable.features import Lyapunov
 from verify_rates.theory._symbolic.vectors.hints import Hint

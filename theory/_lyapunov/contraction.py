@@ -11,7 +11,7 @@ from verify_rates._support.threads import one_thread
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.noiseless.contraction import Contraction, best_contraction
 from verify_rates.theory._lyapunov.numerical.descent import best_candidate
-from verify_rates.theory._lyapunov.numerical.lower_end import on_quadratics
+from verify_rates.theory._lyapunov.numerical.lower_bounds import on_quadratics
 from verify_rates.theory._lyapunov.numerical.programs import pose, question_without_noise, round_of
 
 

@@ -28,12 +28,12 @@ from typing import NamedTuple, TypeVar
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, is_truth, whole
 from verify_rates.problems.base import number
 from verify_rates.solvers.method import _BuiltIn
-from verify_rates.theory._letters.told import UNCHECKED, Told
-from verify_rates.theory._sdp.verify import ROUNDING
+from verify_rates.theory._notation.result_base import UNCHECKED, Told
+from verify_rates.theory._sdp.verified_bounds import ROUNDING
 
 with later():
     import cvxpy as cp

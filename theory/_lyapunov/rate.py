@@ -9,7 +9,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any, cast
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, get_method
@@ -25,7 +25,7 @@ from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._lyapunov.schedules.steps import at_step, changes_with_time, schedules_in
 from verify_rates.theory._sdp.backends import DEFAULT_SOLVER
 from verify_rates.theory._symbolic.assumptions.table import Analysis, refuse_others, taken_by, takes
-from verify_rates.theory._symbolic.reachable.ahead import steps_ahead
+from verify_rates.theory._symbolic.reachable.lookahead import steps_ahead
 from verify_rates.theory._symbolic.scripts.script import Word
 from verify_rates.theory._symbolic.vectors.algebra import ZERO, exact, typed
 

@@ -5,7 +5,7 @@ offset and the floor are sums of the constants of noise and heterogeneity, each 
 multiple 0.25 of sigma2 = 4 adds 1.
 
 ``rate_of`` takes the first proof that holds in fractions.  ``_proposed`` puts in the constants and rounds upwards, and
-``gate.py`` asks the independent checker.  If no proof is left, ``_without_proof`` names a quadratic that diverges, or
+``checker_gate.py`` asks the independent checker.  If no proof is left, ``_without_proof`` names a quadratic that diverges, or
 else gives ``advice``.
 """
 
@@ -15,11 +15,11 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from fractions import Fraction
 
-from verify_rates.solvers._kinds import every_word
-from verify_rates.solvers._operators.declared import Operator, name_of
-from verify_rates.solvers._traits import traits_of
+from verify_rates.solvers._operators.declaration import Operator, name_of
+from verify_rates.solvers._step_inspection import every_word
+from verify_rates.solvers._word_traits import traits_of
 from verify_rates.theory._lyapunov.answers import Status
-from verify_rates.theory._lyapunov.gate import (
+from verify_rates.theory._lyapunov.checker_gate import (
     GAP_WITH_NORM,
     TO_FIXED_POINT,
     WITH_NORM,

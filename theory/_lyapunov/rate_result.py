@@ -11,17 +11,17 @@ from fractions import Fraction
 from functools import cached_property
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import shown
 from verify_rates._support.screen import in_columns, wrapped
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.theory._letters.told import ROOM, UNCHECKED, Brief, with_assumptions
 from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, Answer, Status
 from verify_rates.theory._lyapunov.proof.rate_choice import rounds_to
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory._lyapunov.rounds.directed_graphs import SHORT_STEPS
 from verify_rates.theory._lyapunov.rounds.rounding import printed, printed_factor
+from verify_rates.theory._notation.result_base import ROOM, UNCHECKED, Brief, with_assumptions
 from verify_rates.theory._symbolic.assumptions.numbers import as_text
 from verify_rates.theory._symbolic.assumptions.of_operators import CONDITIONAL
 from verify_rates.theory._symbolic.assumptions.record import Key
@@ -32,12 +32,12 @@ from verify_rates.theory._typeset.text import Latex, NewParagraph
 from verify_rates.theory._typeset.theorems import NOT_CHECKED, Bound, rate_theorem, require_bound
 
 with later():
-    from verify_rates.theory._formulas.formula import Ends, Formula, formula_of
-    from verify_rates.theory._lyapunov.find_theorem import clock
-    from verify_rates.theory._lyapunov.readable.lyapunov import size_of_first_state
-    from verify_rates.theory._lyapunov.readable.numbers import proof_at_numbers
+    from verify_rates.theory._closed_forms.formula import Ends, Formula, formula_of
+    from verify_rates.theory._lyapunov.find_theorem import time_budget
+    from verify_rates.theory._lyapunov.proof_text.lyapunov import size_of_first_state
+    from verify_rates.theory._lyapunov.proof_text.numbers import proof_at_numbers
     from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula, rate_formula
-    from verify_rates.theory._lyapunov.worth import reached_by_a_run, warning_on
+    from verify_rates.theory._lyapunov.trivial_bounds import reached_by_a_run, warning_on
 
 ROUNDING = 1e-14  # covers the doubles of a bound's value
 SOURCES = {
@@ -314,8 +314,8 @@ class Rate(Answer, Brief):
         if not exact.ok and self.proof:
             with suppress(Unsupported):
                 theorem = self._theorem(self.proof, seconds)
-                if clock.GAVE_UP in exact.why:
-                    theorem = replace(theorem, cut_short=(clock.Stage.EXACT_FACTOR, *theorem.cut_short))
+                if time_budget.GAVE_UP in exact.why:
+                    theorem = replace(theorem, cut_short=(time_budget.Stage.EXACT_FACTOR, *theorem.cut_short))
                 return theorem if theorem.ok else exact
         return exact
 

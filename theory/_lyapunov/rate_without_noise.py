@@ -15,8 +15,8 @@ import math
 from dataclasses import replace
 from typing import cast
 
-from verify_rates._support.later import later
-from verify_rates.solvers._kinds import every_word
+from verify_rates._support.lazy_imports import later
+from verify_rates.solvers._step_inspection import every_word
 from verify_rates.theory._lyapunov.answers import Status
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate_answer import statement_of
@@ -24,7 +24,7 @@ from verify_rates.theory._lyapunov.rate_result import ROUNDING, Rate
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.vectors.hints import Hint
-from verify_rates.theory._worst_case.of_calls import told_of_calls
+from verify_rates.theory._worst_case.call_assumptions import told_of_calls
 from verify_rates.theory._worst_case.question import Question
 
 with later():

@@ -18,11 +18,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import distance
 from verify_rates.theory._quadratic.forms import Form
-from verify_rates.theory._quadratic.halves import STEADY, SUM, HalvesMoments, _Balls, _Halves, _shake
 from verify_rates.theory._quadratic.parabolas import Number, Run
+from verify_rates.theory._quadratic.two_group_moments import STEADY, SUM, HalvesMoments, _Balls, _Halves, _shake
 
 with later():
     import flint

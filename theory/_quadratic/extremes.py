@@ -20,13 +20,13 @@ from functools import cached_property
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import at
 from verify_rates.theory._quadratic.forms import Form
-from verify_rates.theory._quadratic.halves import HalvesMoments, _Halves
 from verify_rates.theory._quadratic.parabolas import Fields, Number, Run
 from verify_rates.theory._quadratic.spans import Times
+from verify_rates.theory._quadratic.two_group_moments import HalvesMoments, _Halves
 
 with later():
     import flint

@@ -19,7 +19,7 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.words import World
-from verify_rates.theory._letters.table import SYMBOLS
+from verify_rates.theory._notation.table import SYMBOLS
 
 # The constant of the means, and that of the deviations.  No field of a state can have such a name.
 STAR, OFFSET = "x*", "grad f_i(x*)"

@@ -22,9 +22,9 @@ from typing import Any
 import numpy as np
 import sympy as sp
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.solvers._kinds import check_kinds, check_measures
+from verify_rates.solvers._step_inspection import check_kinds, check_measures
 from verify_rates.solvers.measures import MEASURES, get_measure
 from verify_rates.theory._quadratic.forms import OFFSET, STAR, Energy, MeasureWorld
 from verify_rates.theory._quadratic.recursion import Recursion

@@ -24,7 +24,7 @@ from typing import Any
 import numpy as np
 from scipy.linalg import block_diag
 
-from verify_rates._support.rounded import rounded
+from verify_rates._support.significant_digits import rounded
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind, World

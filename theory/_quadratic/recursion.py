@@ -20,8 +20,8 @@ from typing import TypeAlias
 import numpy as np
 import sympy as sp
 
-from verify_rates.solvers._kinds import _kind_of_step, repeats
-from verify_rates.solvers._traced.graph import Hyper, State
+from verify_rates.solvers._step_inspection import _kind_of_step, repeats
+from verify_rates.solvers._tracing.graph import Hyper, State
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind
 from verify_rates.theory._quadratic.forms import LAM_W, OFFSET, STAR, Form, QuadraticWorld

@@ -18,7 +18,7 @@ from typing import Any
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory._letters.table import SYMBOLS
+from verify_rates.theory._notation.table import SYMBOLS
 from verify_rates.theory._quadratic.forms import LAM, G, Z
 
 

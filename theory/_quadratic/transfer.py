@@ -19,13 +19,13 @@ from typing import Any, get_type_hints
 import numpy as np
 import sympy as sp
 
-from verify_rates._support.plain import Plain
+from verify_rates._support.plain_data import Plain
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.solvers._kept import Kept
-from verify_rates.solvers._kinds import check_kinds, instead_of_repeating
+from verify_rates.solvers._method_snapshot import Kept
+from verify_rates.solvers._step_inspection import check_kinds, instead_of_repeating
 from verify_rates.solvers.method import Method, at, get_method
-from verify_rates.theory._letters.symbols import parse
-from verify_rates.theory._letters.table import SYMBOLS
+from verify_rates.theory._notation.symbols import parse
+from verify_rates.theory._notation.table import SYMBOLS
 from verify_rates.theory._quadratic.forms import LAM, LAM_W, Z
 from verify_rates.theory._quadratic.moments import (
     Moments,

@@ -5,7 +5,7 @@ The primal is ``max c'z`` over ``A z <= b``, ``E z = 0``, semidefinite Gram matr
 part of each Gram matrix (its *slack matrix*) must be semidefinite, and the part of the scalars must vanish.  A *margin*
 asks for slack matrices of at least that multiple of the identity, so that they survive a solver's residual.
 
-``solve_conic`` chooses between ``clarabel_dual`` and ``through_cvxpy``.  Both return a ``Raw``, which ``verify.py`` has
+``solve_conic`` chooses between ``clarabel_dual`` and ``through_cvxpy``.  Both return a ``Raw``, which ``verified_bounds.py`` has
 yet to check.  ``conic_program`` is the plain call of Clarabel, which other searches use too.
 """
 
@@ -21,7 +21,7 @@ from typing import NamedTuple, Protocol
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import nearest
 from verify_rates.theory._sdp.cones import SQRT2, Cones, off_diagonal, smat, triangle
 from verify_rates.theory._sdp.conic import Conic, Matrix, nonzeros

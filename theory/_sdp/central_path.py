@@ -7,7 +7,7 @@ without its unbounded vectors.
 
 A general solver factors a matrix with a row for every unknown and for every inequality.  Here a step factors the
 smaller of the two sides alone.  The last steps use a QR factorisation, so the points satisfy their equations to
-rounding.  They also lie strictly inside the cones.  Nothing here is trusted: ``verify.py`` verifies the points.
+rounding.  They also lie strictly inside the cones.  Nothing here is trusted: ``verified_bounds.py`` verifies the points.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ import numpy as np
 from verify_rates.theory._sdp.backends import Raw
 from verify_rates.theory._sdp.cones import SQRT2, Cones, balancing, blocks_of, congruence, off_diagonal, smat, triangle
 from verify_rates.theory._sdp.conic import Conic, dense
-from verify_rates.theory._sdp.facial import Face
+from verify_rates.theory._sdp.facial_reduction import Face
 from verify_rates.theory._sdp.newton import Graph, Rows, turned
 from verify_rates.theory._sdp.status import ClarabelStatus, SolveStatus
-from verify_rates.theory._sdp.verify import ROUNDING, slacks
+from verify_rates.theory._sdp.verified_bounds import ROUNDING, slacks
 
 MAX_ITERATIONS = 70  # steps along the path
 REPAIR_STEPS = 5  # steps that remove the dual residual

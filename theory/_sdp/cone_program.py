@@ -8,7 +8,7 @@ from typing import NamedTuple
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._sdp.backends import DEFAULT_SOLVER, Cone, checked_solver, conic_program, solve_in_cvxpy
 from verify_rates.theory._sdp.cones import SQRT2, off_diagonal, smat, triangle
 from verify_rates.theory._sdp.status import ClarabelStatus

@@ -15,7 +15,7 @@ from scipy.linalg import lapack
 
 from verify_rates.theory._sdp.cones import off_diagonal, smat, triangle
 from verify_rates.theory._sdp.conic import Conic
-from verify_rates.theory._sdp.verify import Bound, allowance, grams, row_rounding
+from verify_rates.theory._sdp.verified_bounds import Bound, allowance, grams, row_rounding
 
 MAX_VALUE_LOSS = 4e-7  # share of the value that may be given up
 AIMED_SLACK = 2e-12  # the search aims this far inside the inequalities, relative to their terms

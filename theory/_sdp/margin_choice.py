@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._sdp.backends import DEFAULT_SOLVER, clarabel_solution
 from verify_rates.theory._sdp.cone_program import ConeProgram
 from verify_rates.theory._sdp.cones import Cones, congruence, smat

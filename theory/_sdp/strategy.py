@@ -1,7 +1,7 @@
 """A verified lower and upper bound (the two *ends*) on the value of a semidefinite program, in double precision.
 
 A feasible point gives the lower end, and feasible multipliers give the upper end.  ``in_doubles`` tries ways to find
-them in the order of their cost, keeps the best that ``verify.py`` accepts, and stops at the wanted relative *width*:
+them in the order of their cost, keeps the best that ``verified_bounds.py`` accepts, and stops at the wanted relative *width*:
 
     1. a solve with few of the inequalities (``working_set.py``);
     2. for tiny programs, Clarabel with a little room to every constraint;
@@ -9,7 +9,7 @@ them in the order of their cost, keeps the best that ``verify.py`` accepts, and 
     4. Clarabel on the whole program, if it is large or may be infeasible.
 
 Where some vector is unbounded, no multipliers are strictly feasible.  The upper end then comes from a *face*: the
-relaxed program without that vector (``facial.py``).  A *blend* mixes a nearly feasible point with a strictly feasible
+relaxed program without that vector (``facial_reduction.py``).  A *blend* mixes a nearly feasible point with a strictly feasible
 one.
 """
 
@@ -27,9 +27,9 @@ import numpy as np
 from verify_rates.theory._sdp.backends import DEFAULT_SOLVER, Raw, clarabel_dual, solve_conic
 from verify_rates.theory._sdp.central_path import REPAIR_STEPS, Path, repaired
 from verify_rates.theory._sdp.conic import Conic
-from verify_rates.theory._sdp.facial import Face, Vectors, growing, in_the_limit, reduced, silent
+from verify_rates.theory._sdp.facial_reduction import Face, Vectors, growing, in_the_limit, reduced, silent
 from verify_rates.theory._sdp.status import SolveStatus
-from verify_rates.theory._sdp.verify import Bound, Dual, balanced, blended, lower, upper
+from verify_rates.theory._sdp.verified_bounds import Bound, Dual, balanced, blended, lower, upper
 from verify_rates.theory._sdp.working_set import solve_few
 
 # Least eigenvalues asked of the slack matrices, in normalised units.

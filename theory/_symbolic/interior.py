@@ -16,11 +16,11 @@ from typing import NamedTuple
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._sdp.backends import conic_program
 from verify_rates.theory._sdp.cones import SQRT2, off_diagonal, triangle
 from verify_rates.theory._sdp.conic import Conic
-from verify_rates.theory._sdp.verify import ALLOWANCE, ROUNDING, Bound
+from verify_rates.theory._sdp.verified_bounds import ALLOWANCE, ROUNDING, Bound
 from verify_rates.theory._symbolic.assumptions.classes import Linear
 from verify_rates.theory._symbolic.interpreters.assembler import Assembler
 from verify_rates.theory._symbolic.interpreters.blocks import triangle_size

@@ -20,7 +20,7 @@ from typing import Any
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.theory._letters.symbols import letters
+from verify_rates.theory._notation.symbols import letters
 from verify_rates.theory._timeline.operations import GOALS
 from verify_rates.theory._timeline.tasks.transfers import LOCAL, MOST_PIECES, Builder, Move, Transfer, scattered
 

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from verify_rates.solvers.oracle import Compressor
     from verify_rates.solvers.topologies.fixed_graphs import Topology
     from verify_rates.solvers.topologies.switching import Switching
-    from verify_rates.theory._inputs.models import Model
+    from verify_rates.theory._measurements.models import Model
 
 Number: TypeAlias = float | Fraction  # a fraction in an exact question
 Amount: TypeAlias = Number | Decimal | str  # in SI units, or a text such as "50ms"

@@ -21,12 +21,12 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
 from verify_rates.solvers.method import Method
 from verify_rates.theory._timeline.question import asked, takes
 from verify_rates.theory._timeline.tasks.events import ALONE, Stream, Value, Workers, structure
-from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.tasks.periods import period_steps, require_steady
 from verify_rates.theory._timeline.tasks.simulate import ClockWorld, Cost, CostOf
 

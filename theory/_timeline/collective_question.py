@@ -14,9 +14,9 @@ from typing import Any, NamedTuple, cast
 import numpy as np
 import sympy as sp
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.theory._letters.units import bits_per_second, seconds, size_bytes
+from verify_rates.theory._notation.units import bits_per_second, seconds, size_bytes
 from verify_rates.theory._timeline import formulas
 from verify_rates.theory._timeline.algorithms import Algorithm, Options, transfers
 from verify_rates.theory._timeline.arguments import LinkValue, Size, TopologySpec

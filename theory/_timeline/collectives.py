@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, Unpack
 import numpy as np
 
 from verify_rates._support import views
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory._inputs.bends import BY_ROWS, at_own_size
-from verify_rates.theory._letters.told import Told
-from verify_rates.theory._letters.units import size_bytes, with_prefix
+from verify_rates.theory._measurements.nonlinear_links import BY_ROWS, at_own_size
+from verify_rates.theory._notation.result_base import Told
+from verify_rates.theory._notation.units import size_bytes, with_prefix
 from verify_rates.theory._timeline.algorithms import OPERATIONS, transfers
 from verify_rates.theory._timeline.arguments import Amount, LinkValue, Size, TopologySpec
 from verify_rates.theory._timeline.collective_question import Question, question

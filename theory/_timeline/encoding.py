@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import read_value, split_spec
-from verify_rates.theory._letters.units import seconds
+from verify_rates.theory._notation.units import seconds
 from verify_rates.theory._timeline.arguments import Amount, Buckets
 
 EXAMPLE = "buckets(4, each=0.1ms, whole=2ms)"

@@ -18,10 +18,10 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, nearest, whole
 from verify_rates.solvers._specs import read_value, split_spec
-from verify_rates.theory._letters.units import bits_per_second, seconds
+from verify_rates.theory._notation.units import bits_per_second, seconds
 from verify_rates.theory._timeline import formulas
 from verify_rates.theory._timeline.arguments import LinkValue, Number, TopologySpec
 from verify_rates.theory._timeline.tasks.simulate import Cost

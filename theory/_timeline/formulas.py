@@ -17,7 +17,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._timeline.tasks.cycles import cycle_ratio
 
 with later():

@@ -19,7 +19,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from verify_rates.errors import UsageError, whole
-from verify_rates.theory._letters.units import with_prefix
+from verify_rates.theory._notation.units import with_prefix
 from verify_rates.theory._timeline import formulas
 from verify_rates.theory._timeline.arguments import Number
 from verify_rates.theory._timeline.question import Costs

@@ -20,26 +20,26 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple, Unpack
 
 from verify_rates._support import views
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.screen import in_columns
 from verify_rates.errors import UsageError, nearest, whole
-from verify_rates.solvers._kinds import check_kinds
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._step_inspection import check_kinds
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._letters.told import ROOM, Brief
+from verify_rates.theory._notation.result_base import ROOM, Brief
 from verify_rates.theory._symbolic.vectors.hints import Hint
+from verify_rates.theory._timeline.critical_events import walk_on_cycle
 from verify_rates.theory._timeline.delays import delays_in
 from verify_rates.theory._timeline.exchange import Exchange, Link, too_long
 from verify_rates.theory._timeline.graph import EventGraph, steps_shown
 from verify_rates.theory._timeline.question import LINKS, Question, asked, takes
 from verify_rates.theory._timeline.tasks import replay, simulate
 from verify_rates.theory._timeline.tasks.events import CHANGING
-from verify_rates.theory._timeline.tasks.load import NOTES_ON_SIZES
 from verify_rates.theory._timeline.tasks.long_rounds import LONG, short_round
+from verify_rates.theory._timeline.tasks.message_sizes import NOTES_ON_SIZES
 from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
 from verify_rates.theory._timeline.tasks.rounds import task_names
 from verify_rates.theory._timeline.tasks.simulate import Event
-from verify_rates.theory._timeline.walk import walk_on_cycle
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -48,9 +48,9 @@ if TYPE_CHECKING:
 with later():  # they need SymPy or NumPy
     from verify_rates.theory._timeline.algorithms import get_algorithm
     from verify_rates.theory._timeline.asynchronous.line import asynchronous_time_line
-    from verify_rates.theory._timeline.in_letters import in_letters
-    from verify_rates.theory._timeline.shared import shared_time_line
+    from verify_rates.theory._timeline.shared_links import shared_time_line
     from verify_rates.theory._timeline.stragglers import stragglers, varies
+    from verify_rates.theory._timeline.symbolic_timeline import in_letters
     from verify_rates.theory._timeline.tasks import chrome
 
 ENGINES = ("steps", "tasks")

@@ -16,15 +16,15 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates._support import views
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import whole
 from verify_rates.solvers.method import Method
-from verify_rates.theory._inputs.traces import Trace
-from verify_rates.theory._letters.told import Told
+from verify_rates.theory._measurements.traces import Trace
+from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._timeline.delays import delays_in
 from verify_rates.theory._timeline.question import Costs, asked, takes
 from verify_rates.theory._timeline.tasks.events import Stream
-from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.tasks.on_trace import NO_BITS, Program, Work, seconds_of
 from verify_rates.theory._timeline.tasks.simulate import ClockWorld, Event
 
@@ -84,7 +84,7 @@ def along(method: str | Method, hyper: Any, trace: Trace, *, steps: int, **given
     The last ``arrives`` is when the run is over.
     With a ``collective`` every one of its transfers follows the trace; links within a node keep their given speed.
 
-    >>> from verify_rates.theory._inputs.traces import constant
+    >>> from verify_rates.theory._measurements.traces import constant
     >>> events = along("dd_ef_sgd", {"tau": 1}, constant("8bit/s", "2s"), steps=3, compute=1.0, size=4.0)
     >>> max(e.arrives for e in events)
     15.0

@@ -9,10 +9,10 @@ from itertools import accumulate
 from pathlib import Path
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, whole
-from verify_rates.theory._letters import units
-from verify_rates.theory._letters.told import Told
+from verify_rates.theory._notation import units
+from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._timeline.tasks.simulate import Event
 
 with later():

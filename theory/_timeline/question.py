@@ -19,13 +19,13 @@ from fractions import Fraction
 from functools import cached_property, lru_cache
 from typing import Any, NamedTuple, TypeVar
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
 from verify_rates.solvers._sampling import sample_size, with_sampled_means
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._inputs.bends import BY_ROWS, at_own_size
-from verify_rates.theory._letters.units import (
+from verify_rates.theory._measurements.nonlinear_links import BY_ROWS, at_own_size
+from verify_rates.theory._notation.units import (
     FLOAT_BYTES,
     bits_per_second,
     number_bytes,
@@ -58,7 +58,7 @@ from verify_rates.theory._timeline.exchange import (
     workers_of,
 )
 from verify_rates.theory._timeline.tasks.events import Stream, Workers
-from verify_rates.theory._timeline.tasks.load import Load, format_note, mask_entries, message_bits
+from verify_rates.theory._timeline.tasks.message_sizes import Load, format_note, mask_entries, message_bits
 from verify_rates.theory._timeline.tasks.periods import constants, words_used
 from verify_rates.theory._timeline.tasks.rounds import Task, periodic_tasks
 from verify_rates.theory._timeline.tasks.simulate import Cost

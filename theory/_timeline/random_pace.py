@@ -18,10 +18,10 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory._letters import units
-from verify_rates.theory._timeline.lettered_round import LetteredRound
+from verify_rates.theory._notation import units
 from verify_rates.theory._timeline.question import Costs, Question
 from verify_rates.theory._timeline.stragglers import Durations, _Drawn, draw_samples, durations, varies
+from verify_rates.theory._timeline.symbolic_round import LetteredRound
 from verify_rates.theory._timeline.tasks.cycles import compiled
 from verify_rates.theory._timeline.tasks.simulate import CostOf
 

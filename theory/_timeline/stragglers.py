@@ -13,13 +13,13 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, whole
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.method import Method
-from verify_rates.theory._inputs.profiles import Profile
-from verify_rates.theory._letters import units
-from verify_rates.theory._letters.told import Told
+from verify_rates.theory._measurements.profiles import Profile
+from verify_rates.theory._notation import units
+from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._timeline.question import Costs, Question, asked, takes
 from verify_rates.theory._timeline.tasks import simulate
 from verify_rates.theory._timeline.tasks.periods import period_steps

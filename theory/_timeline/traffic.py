@@ -14,18 +14,24 @@ from typing import TYPE_CHECKING, NamedTuple, cast
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.solvers._kinds import check_kinds, require_downlink
-from verify_rates.solvers._own import is_own
 from verify_rates.solvers._sampling import sample_size, with_sampled_means
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._step_inspection import check_kinds, require_downlink
+from verify_rates.solvers._tracing.graph import Hyper
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._letters.told import Told
-from verify_rates.theory._letters.units import with_prefix
+from verify_rates.theory._notation.result_base import Told
+from verify_rates.theory._notation.units import with_prefix
 from verify_rates.theory._timeline.arguments import CompressorSpec, TopologySpec
 from verify_rates.theory._timeline.tasks.events import ALONE, CHANGING, Workers
-from verify_rates.theory._timeline.tasks.load import NOTES_ON_SIZES, Load, format_note, mask_entries, message_bits
+from verify_rates.theory._timeline.tasks.message_sizes import (
+    NOTES_ON_SIZES,
+    Load,
+    format_note,
+    mask_entries,
+    message_bits,
+)
 from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
 from verify_rates.theory._timeline.tasks.rounds import periodic_tasks
 

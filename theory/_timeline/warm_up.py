@@ -14,12 +14,12 @@ from typing import NamedTuple, get_type_hints
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers._traced.clock import clock_of
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._tracing.graph import Hyper
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.method import Method, at
 from verify_rates.theory._timeline.question import Question
 from verify_rates.theory._timeline.tasks.events import EventWorld, Stream, Workers
-from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.tasks.periods import costs_at
 from verify_rates.theory._timeline.tasks.simulate import ClockWorld, CostOf, _step
 from verify_rates.theory._timeline.traffic import Sent

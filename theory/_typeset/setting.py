@@ -14,8 +14,8 @@ from functools import cached_property
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers._traced.graph import Untraceable
-from verify_rates.solvers._traced.latex import (
+from verify_rates.solvers._tracing.graph import Untraceable
+from verify_rates.solvers._tracing.latex import (
     PER_WORKER,
     USUAL_NAMES,
     Names,
@@ -24,13 +24,13 @@ from verify_rates.solvers._traced.latex import (
     symbol,
     update_rule,
 )
-from verify_rates.solvers._traced.messages import Message
+from verify_rates.solvers._tracing.messages import Message
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.assumptions.statement import Assumption, Statement
-from verify_rates.theory._symbolic.vectors.named import Named
+from verify_rates.theory._symbolic.vectors.statement_names import Named
 from verify_rates.theory._typeset.numbers import as_typed
 from verify_rates.theory._typeset.text import Block, Display, Heading, Items, Latex, Paragraph, Verbatim
 

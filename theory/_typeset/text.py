@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from verify_rates.solvers._traced.latex import greek_name
+from verify_rates.solvers._tracing.latex import greek_name
 
 PREAMBLE = r"""\documentclass{article}
 \usepackage[margin=2.2cm]{geometry}

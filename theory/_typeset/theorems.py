@@ -9,8 +9,8 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers._traced.latex import symbol
-from verify_rates.theory._letters.told import ACCEPTED, UNCHECKED
+from verify_rates.solvers._tracing.latex import symbol
+from verify_rates.theory._notation.result_base import ACCEPTED, UNCHECKED
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._typeset import numbers

@@ -24,16 +24,16 @@ from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.scripts.classes import has_corners
 from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._symbolic.vectors.records import PlainData
-from verify_rates.theory._worst_case.ends import Ends, meet
+from verify_rates.theory._worst_case.call_assumptions import told_of_unused
 from verify_rates.theory._worst_case.instances.factoring import SolvedRun, record
 from verify_rates.theory._worst_case.instances.instance import Instance
-from verify_rates.theory._worst_case.narrower import has_necessary_class
-from verify_rates.theory._worst_case.of_calls import told_of_unused
+from verify_rates.theory._worst_case.lower_bounds import has_necessary_class
 from verify_rates.theory._worst_case.program import Program
 from verify_rates.theory._worst_case.question import Question
 from verify_rates.theory._worst_case.result import WorstCase
 from verify_rates.theory._worst_case.solution import Solution, is_left_to_doubles
 from verify_rates.theory._worst_case.status import INFINITE, Status
+from verify_rates.theory._worst_case.two_bounds import Ends, meet
 
 SEARCHED = "the searches' own coefficients reach the bound that their orthogonality gives"
 MIXED = "over all symmetric mixing matrices with eigenvalues in that range, one for all steps"

@@ -18,13 +18,13 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._sdp.backends import Raw
 from verify_rates.theory._sdp.cones import SQRT2, off_diagonal, smat
 from verify_rates.theory._sdp.conic import Conic
 from verify_rates.theory._sdp.search import Inequality, Search
 from verify_rates.theory._sdp.status import SolveStatus
-from verify_rates.theory._sdp.verify import upper
+from verify_rates.theory._sdp.verified_bounds import upper
 from verify_rates.theory._worst_case.links import Chain, Link
 
 with later():

@@ -20,17 +20,17 @@ import numpy as np
 import scipy.sparse as sp
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._kinds import reads_time
+from verify_rates.solvers._step_inspection import reads_time
 from verify_rates.solvers.measures import get_measure
 from verify_rates.theory._sdp.cones import off_diagonal, smat
 from verify_rates.theory._sdp.conic import Conic, in_basis
-from verify_rates.theory._symbolic.assemble import assemble
+from verify_rates.theory._symbolic.assembly import assemble
 from verify_rates.theory._symbolic.interpreters.blocks import triangle_size
 from verify_rates.theory._symbolic.interpreters.steps import Take, at_exact, field_units
 from verify_rates.theory._symbolic.interpreters.world import PepWorld, delay_of
 from verify_rates.theory._symbolic.interpreters.worlds import world_of
 from verify_rates.theory._symbolic.reachable.features import Features, Lyapunov, collect
-from verify_rates.theory._symbolic.reachable.rest import fixed_point
+from verify_rates.theory._symbolic.reachable.fixed_point import fixed_point
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Form
 from verify_rates.theory._symbolic.vectors.records import Measure, State
 from verify_rates.theory._worst_case.question import Question

@@ -18,9 +18,9 @@ from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.compressors._two_way import ONLY_ONE
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
-from verify_rates.theory._letters.told import UNCHECKED, Told
+from verify_rates.theory._notation.result_base import UNCHECKED, Told
 from verify_rates.theory._sdp.backends import DEFAULT_SOLVER, checked_solver
-from verify_rates.theory._sdp.verify import ALLOWANCE
+from verify_rates.theory._sdp.verified_bounds import ALLOWANCE
 from verify_rates.theory._symbolic.assumptions.inputs import whole
 from verify_rates.theory._symbolic.assumptions.mixing import is_matrix, spectrum_of
 from verify_rates.theory._symbolic.assumptions.record import Key
@@ -29,11 +29,11 @@ from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.interpreters.steps import Take
 from verify_rates.theory._symbolic.reachable.features import Features, Lyapunov
 from verify_rates.theory._symbolic.vectors.algebra import exact
-from verify_rates.theory._symbolic.vectors.named import _NamedMethod
 from verify_rates.theory._symbolic.vectors.records import Hyper, Measure, PlainData
+from verify_rates.theory._symbolic.vectors.statement_names import _NamedMethod
+from verify_rates.theory._worst_case.call_assumptions import told_of_calls
 from verify_rates.theory._worst_case.chain_search import best_chain
 from verify_rates.theory._worst_case.links import Chain
-from verify_rates.theory._worst_case.of_calls import told_of_calls
 from verify_rates.theory._worst_case.question import MAX_STEPS_READ, Question, functions_told, question_of
 
 TAKES = (Take.LAST.value, Take.MEAN.value)

@@ -16,11 +16,11 @@ from dataclasses import dataclass, replace
 import numpy as np
 import scipy.sparse as sp
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._sdp.cones import blocks_of, triangle
 from verify_rates.theory._sdp.conic import Conic
-from verify_rates.theory._sdp.verify import grams
-from verify_rates.theory._symbolic.assemble import Assembler, assemble
+from verify_rates.theory._sdp.verified_bounds import grams
+from verify_rates.theory._symbolic.assembly import Assembler, assemble
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION, MEAN
 from verify_rates.theory._worst_case.question import Question

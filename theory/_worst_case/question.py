@@ -16,8 +16,8 @@ from inspect import signature
 from typing import Any, SupportsFloat
 
 from verify_rates.errors import Unsupported, UsageError, nearest
-from verify_rates.solvers._kinds import check_kinds, check_measures, every_word, require_downlink
 from verify_rates.solvers._sampling import SAMPLING_WORDS, keeps_own_fields
+from verify_rates.solvers._step_inspection import check_kinds, check_measures, every_word, require_downlink
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._symbolic.assumptions.inputs import (
@@ -38,13 +38,13 @@ from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.setting import Matrix, Setting, Term
 from verify_rates.theory._symbolic.assumptions.statement import coins_in
 from verify_rates.theory._symbolic.assumptions.table import Analysis, parsed, plain_data, refuse_others, taken_by
-from verify_rates.theory._symbolic.interpreters.grouped import told, with_groups
-from verify_rates.theory._symbolic.interpreters.initial import Fall, Initial
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Fall, Initial
 from verify_rates.theory._symbolic.interpreters.steps import Take
-from verify_rates.theory._symbolic.reachable.reach import Start
-from verify_rates.theory._symbolic.vectors.named import Named, _NamedMethod
+from verify_rates.theory._symbolic.interpreters.worker_groups import told, with_groups
+from verify_rates.theory._symbolic.reachable.invariants import Start
 from verify_rates.theory._symbolic.vectors.rationals import finite_number
 from verify_rates.theory._symbolic.vectors.records import Hyper, Measure, PlainData
+from verify_rates.theory._symbolic.vectors.statement_names import Named, _NamedMethod
 
 MIN_ACCURACY = 1e-11  # the ends are doubles, with an allowance for rounding
 EXACT_WORDS = frozenset({"full_grad", "grad_of", "prox", "prox_of", "implicit", "line_search"})  # they have no noise

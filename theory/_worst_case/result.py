@@ -6,9 +6,9 @@ import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.screen import in_columns, wrapped
-from verify_rates.theory._letters.told import ROOM, UNCHECKED, Brief, interval, of_measure, with_assumptions
+from verify_rates.theory._notation.result_base import ROOM, UNCHECKED, Brief, interval, of_measure, with_assumptions
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.vectors.records import PlainData
 from verify_rates.theory._typeset.text import Latex
@@ -17,7 +17,7 @@ from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory._worst_case.status import USABLE, Status
 
 with later():
-    from verify_rates.theory._formulas.formula import Ends, Formula, formula_of
+    from verify_rates.theory._closed_forms.formula import Ends, Formula, formula_of
 
 USUAL_FACTS = (("initial_value", "1.0"), ("take", "last"), ("start", "standard"))  # that the table leaves out
 MAX_EXACT_WIDTH = 1e-4  # relatively, of ends that are called exact

@@ -19,14 +19,14 @@ from functools import cache, partial
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory._sdp import verify
+from verify_rates.theory._sdp import verified_bounds
 from verify_rates.theory._sdp.backends import DEFAULT_SOLVER, Raw
 from verify_rates.theory._sdp.cones import triangle
 from verify_rates.theory._sdp.conic import Conic
-from verify_rates.theory._sdp.facial import Vectors
+from verify_rates.theory._sdp.facial_reduction import Vectors
 from verify_rates.theory._sdp.low_rank import low_rank
 from verify_rates.theory._sdp.rows import Row, RowKind
 from verify_rates.theory._sdp.status import SolveStatus
@@ -38,11 +38,11 @@ from verify_rates.theory._sdp.strategy import (
     Solved,
     in_doubles,
 )
-from verify_rates.theory._sdp.verify import ALLOWANCE, Bound
+from verify_rates.theory._sdp.verified_bounds import ALLOWANCE, Bound
 from verify_rates.theory._symbolic.interior import best_run, interior_point
-from verify_rates.theory._symbolic.interpreters.apart import ApartWorld
+from verify_rates.theory._symbolic.interpreters.separate_workers import ApartWorld
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
-from verify_rates.theory._symbolic.reachable.reach import Start
+from verify_rates.theory._symbolic.reachable.invariants import Start
 from verify_rates.theory._symbolic.vectors.algebra import Form, Vec
 from verify_rates.theory._worst_case.program import Program, in_more_digits, program_of
 from verify_rates.theory._worst_case.question import Question
@@ -168,7 +168,7 @@ def _of_forward_rows(program: Program) -> Solved | None:
     )
     if not (fewer.top.verified and fewer.low.verified):
         return None
-    low, z = verify.lower(conic, replace(fewer.raw, z=fewer.z))
+    low, z = verified_bounds.lower(conic, replace(fewer.raw, z=fewer.z))
     lam = np.zeros(len(conic.b))
     lam[kept] = fewer.lam
     ends = Solved(conic, fewer.raw, fewer.top, low, lam, z)

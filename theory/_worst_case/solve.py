@@ -20,10 +20,10 @@ from typing import Any
 from verify_rates.solvers.method import Method
 from verify_rates.theory._symbolic.assumptions.table import Analysis, takes
 from verify_rates.theory._worst_case.answer import answer_of
-from verify_rates.theory._worst_case.ends import ends_of
 from verify_rates.theory._worst_case.question import question_of
 from verify_rates.theory._worst_case.result import WorstCase
 from verify_rates.theory._worst_case.solution import solved
+from verify_rates.theory._worst_case.two_bounds import ends_of
 
 
 @takes(Analysis.WORST_CASE)

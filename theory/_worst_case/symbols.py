@@ -20,21 +20,21 @@ from functools import partial
 
 from verify_rates._support.limits import require_memory
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method
 from verify_rates.theory._sdp.rows import RowKind
-from verify_rates.theory._symbolic.assemble import squared_radius
+from verify_rates.theory._symbolic.assembly import squared_radius
 from verify_rates.theory._symbolic.assumptions.setting import MAX_BLOCKS, Setting, Term
 from verify_rates.theory._symbolic.assumptions.statement import COIN_WORDS
-from verify_rates.theory._symbolic.idle import idle_vectors
-from verify_rates.theory._symbolic.interpreters.initial import initial_equalities, initial_values
+from verify_rates.theory._symbolic.idle_vectors import idle_vectors
+from verify_rates.theory._symbolic.interpreters.initial_conditions import initial_equalities, initial_values
 from verify_rates.theory._symbolic.interpreters.mean_square import MeanSquareWorld
 from verify_rates.theory._symbolic.interpreters.steps import branches, field_units, taken
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.interpreters.worlds import world_of
 from verify_rates.theory._symbolic.normals import drop_unread_normals
-from verify_rates.theory._symbolic.reachable.reach import Start, first_state
+from verify_rates.theory._symbolic.reachable.invariants import Start, first_state
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION, MEAN, Form, Vec, exact
 from verify_rates.theory._symbolic.vectors.records import State
 from verify_rates.theory._worst_case.question import Question

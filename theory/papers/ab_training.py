@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import nearest
 from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
@@ -20,8 +20,8 @@ with later():
     import numpy as np
     import sympy as sp
 
-    from verify_rates.theory._letters.numbers import exact
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import exact
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.protocols.evidence import Found, relative
 
 

@@ -9,7 +9,7 @@ import math
 from dataclasses import dataclass
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.words import World
 from verify_rates.theory._experiment import (
     LOGISTIC,
@@ -18,7 +18,7 @@ from verify_rates.theory._experiment import (
     Race,
     Varied,
 )
-from verify_rates.theory._theorems.common import for_every_worker
+from verify_rates.theory._tightness.shared_settings import for_every_worker
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 
 with later():
@@ -26,8 +26,8 @@ with later():
 
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory._letters.numbers import number
-    from verify_rates.theory._theorems.line import run_on_line
+    from verify_rates.theory._notation.numbers import number
+    from verify_rates.theory._tightness.scalar_runs import run_on_line
     from verify_rates.theory.protocols.evidence import Found, trace
 
 

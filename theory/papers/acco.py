@@ -8,10 +8,10 @@ import math
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import pair_distance
 from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
-from verify_rates.theory._theorems.common import for_every_worker
+from verify_rates.theory._tightness.shared_settings import for_every_worker
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
@@ -19,8 +19,8 @@ with later():
     import numpy as np
     import sympy as sp
 
-    from verify_rates.theory._letters.numbers import holds
-    from verify_rates.theory._letters.symbols import parse_condition
+    from verify_rates.theory._notation.numbers import holds
+    from verify_rates.theory._notation.symbols import parse_condition
     from verify_rates.theory._quadratic.transfer import quadratic
     from verify_rates.theory.protocols._lines import function, pace_of, printed
     from verify_rates.theory.protocols._rates import rate_within

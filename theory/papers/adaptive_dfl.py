@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.protocols._floors import LINE, floor_claim

@@ -13,18 +13,18 @@ from collections.abc import Sequence
 from dataclasses import replace
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import BANDWIDTH, LATENCY, Contender, Experiment, Race
 from verify_rates.theory.claims import Optimiser, Paper, claim, product
-from verify_rates.theory.protocols._restated import STALE_COPIES
+from verify_rates.theory.protocols._restated_steps import STALE_COPIES
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 
 with later():
     import networkx as nx
 
     from verify_rates.solvers._engine.run import simulate
-    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._notation.numbers import number
     from verify_rates.theory.protocols._floors import Parabolas
     from verify_rates.theory.protocols._lines import function
     from verify_rates.theory.protocols.evidence import Found

@@ -1,6 +1,6 @@
 """Delayed gradient descent on quadratics (arXiv 1806.10188).  The claim ``thm1`` is Theorem 2 of the published text."""
 
-from verify_rates.theory._theorems.common import around
+from verify_rates.theory._tightness.shared_settings import around
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import round_grad_norm
 from verify_rates.theory._experiment import SIGMOID, Asked, Contender, Experiment, Map, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product

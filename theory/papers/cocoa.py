@@ -14,7 +14,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import (
     LATENCY,
     LOGISTIC,
@@ -23,14 +23,14 @@ from verify_rates.theory._experiment import (
     Race,
 )
 from verify_rates.theory.claims import UNIT_CONVEX, Claim, Optimiser, Paper, claim, product
-from verify_rates.theory.protocols._restated import EXACT_COCOA
+from verify_rates.theory.protocols._restated_steps import EXACT_COCOA
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 
 with later():
     import numpy as np
 
     from verify_rates.problems._columns import Columns, instance
-    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._notation.numbers import number
     from verify_rates.theory._timeline.line import timeline
     from verify_rates.theory.protocols.evidence import Found
 

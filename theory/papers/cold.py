@@ -11,7 +11,7 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import (
     BANDWIDTH,
     Asked,
@@ -32,7 +32,7 @@ with later():
     from verify_rates.solvers._engine.arrays import state_of, world_of
     from verify_rates.solvers._engine.run import make_plan, simulate
     from verify_rates.solvers.topologies import get_topology
-    from verify_rates.theory._letters.numbers import exact, number
+    from verify_rates.theory._notation.numbers import exact, number
     from verify_rates.theory._quadratic.transfer import quadratic
     from verify_rates.theory._timeline.traffic import traffic
     from verify_rates.theory.protocols.evidence import Found, relative, trace

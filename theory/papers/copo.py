@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory.claims import Claim, Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
 
@@ -15,7 +15,7 @@ with later():
     from scipy.stats import norm
     from sklearn.cluster import KMeans
 
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.protocols.evidence import Found, each_case
 
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import math
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import Contender, Experiment, Map, Race, Varied
-from verify_rates.theory._theorems.common import for_every_worker
+from verify_rates.theory._tightness.shared_settings import for_every_worker
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
@@ -17,14 +17,14 @@ with later():
 
     from verify_rates.problems import get_problem
     from verify_rates.solvers._engine.run import simulate
-    from verify_rates.theory._letters.numbers import holds, number
-    from verify_rates.theory._letters.symbols import parse, parse_condition
     from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial
     from verify_rates.theory._lyapunov.stored import stored_theorem
+    from verify_rates.theory._notation.numbers import holds, number
+    from verify_rates.theory._notation.symbols import parse, parse_condition
     from verify_rates.theory._quadratic.transfer import quadratic
-    from verify_rates.theory._seconds.answer import InSeconds
-    from verify_rates.theory._seconds.network import Network
-    from verify_rates.theory._seconds.proved import law_of_theorem
+    from verify_rates.theory._time_complexity.answer import InSeconds
+    from verify_rates.theory._time_complexity.step_price import Network
+    from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
     from verify_rates.theory._timeline.line import timeline
     from verify_rates.theory.protocols._lines import function, pace_of, printed
     from verify_rates.theory.protocols._streams import same_maximum

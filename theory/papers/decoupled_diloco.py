@@ -14,12 +14,12 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
-from verify_rates.theory.protocols._restated import RDA_KAPPA, ROBUST_DILOCO
+from verify_rates.theory.protocols._restated_steps import RDA_KAPPA, ROBUST_DILOCO
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Reading, Source
 

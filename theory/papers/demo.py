@@ -7,7 +7,7 @@ from __future__ import annotations
 import bisect
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.words import World
 from verify_rates.theory._experiment import BANDWIDTH, Contender, Experiment, Race
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
@@ -20,7 +20,7 @@ with later():
 
     from verify_rates.solvers._chunks import dct_basis
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._notation.numbers import number
     from verify_rates.theory.protocols._messages import ring_share
     from verify_rates.theory.protocols.evidence import Found, relative, trace
 

@@ -8,7 +8,7 @@ import itertools
 from dataclasses import replace
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import (
     BANDWIDTH,
     Contender,
@@ -25,7 +25,7 @@ with later():
 
     from verify_rates.problems import get_problem
     from verify_rates.solvers.compressors import get_compressor
-    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._notation.numbers import number
     from verify_rates.theory.protocols import evidence
     from verify_rates.theory.protocols._messages import ring_share
     from verify_rates.theory.protocols.evidence import Found, relative, trace

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import SIGMOID, Asked, Contender, Experiment, Race, Varied
-from verify_rates.theory._theorems.common import for_every_worker
+from verify_rates.theory._tightness.shared_settings import for_every_worker
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
@@ -21,7 +21,7 @@ with later():
 
     from verify_rates.problems import get_problem
     from verify_rates.solvers._engine.run import simulate
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.protocols.evidence import Found, relative
 
 

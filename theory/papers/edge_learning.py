@@ -12,7 +12,7 @@ import itertools
 from collections.abc import Callable, Sequence
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Paper, claim, product
 

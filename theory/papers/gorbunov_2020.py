@@ -9,7 +9,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.words import grad, optimum, sqnorm
-from verify_rates.theory._theorems.common import around
+from verify_rates.theory._tightness.shared_settings import around
 from verify_rates.theory.claims import Claim, Paper, Setting, product
 from verify_rates.theory.sources import Reading, Source
 

@@ -6,7 +6,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import grad_norm
 from verify_rates.solvers.words import gap, grad, mean, sqnorm
-from verify_rates.theory._theorems.common import around
+from verify_rates.theory._tightness.shared_settings import around
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source
 

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product

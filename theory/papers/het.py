@@ -14,7 +14,7 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import (
     Contender,
@@ -23,7 +23,7 @@ from verify_rates.theory._experiment import (
     Varied,
 )
 from verify_rates.theory.claims import Claim, Optimiser, Paper, claim, product
-from verify_rates.theory.protocols._restated import STALE_COPIES
+from verify_rates.theory.protocols._restated_steps import STALE_COPIES
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
@@ -32,8 +32,8 @@ with later():
     import sympy as sp
     from scipy.special import bdtrc
 
-    from verify_rates.theory._letters.numbers import number
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import number
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.protocols._lines import function
     from verify_rates.theory.protocols._messages import Network, ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found

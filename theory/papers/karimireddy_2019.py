@@ -7,8 +7,8 @@ from __future__ import annotations
 from fractions import Fraction
 from typing import Any
 
-from verify_rates.theory._theorems.common import around
-from verify_rates.theory._theorems.line import run_on_line
+from verify_rates.theory._tightness.scalar_runs import run_on_line
+from verify_rates.theory._tightness.shared_settings import around
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.protocols.evidence import Found
 from verify_rates.theory.sources import Reading, Source

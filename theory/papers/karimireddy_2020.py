@@ -9,7 +9,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import distance, round_grad_norm
 from verify_rates.solvers.words import gap, grad, optimum, sqnorm
-from verify_rates.theory._theorems.common import EVERY, NOISY, NOISY_NONCONVEX, QUADRATICS, WAVES, around
+from verify_rates.theory._tightness.shared_settings import EVERY, NOISY, NOISY_NONCONVEX, QUADRATICS, WAVES, around
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
 

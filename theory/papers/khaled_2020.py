@@ -1,6 +1,6 @@
 """Tighter theory for local SGD (arXiv 1909.04746)."""
 
-from verify_rates.theory._theorems.common import NOISY, QUADRATICS, around
+from verify_rates.theory._tightness.shared_settings import NOISY, QUADRATICS, around
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import consensus_error
 from verify_rates.solvers.words import sqnorm
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product

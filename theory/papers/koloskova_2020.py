@@ -8,9 +8,9 @@ import itertools
 import math
 from collections.abc import Callable, Sequence
 
-from verify_rates._support.later import later
-from verify_rates.theory._theorems.common import around
-from verify_rates.theory._theorems.line import Line, run_on_line
+from verify_rates._support.lazy_imports import later
+from verify_rates.theory._tightness.scalar_runs import Line, run_on_line
+from verify_rates.theory._tightness.shared_settings import around
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.papers.koloskova_2019 import CONSENSUS_STEP
 from verify_rates.theory.protocols.evidence import Found
@@ -19,7 +19,7 @@ from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 with later():
     import numpy as np
 
-    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._notation.numbers import number
 
 PAPER = Paper(
     "Decentralized Deep Learning with Arbitrary Communication Compression", "arXiv 1907.09356", kind="convergence"

@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
 from verify_rates.theory.claims import Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
@@ -25,7 +25,7 @@ from verify_rates.theory.sources import Reading, Source
 with later():
     import sympy as sp
 
-    from verify_rates.theory._letters.numbers import exact
+    from verify_rates.theory._notation.numbers import exact
     from verify_rates.theory.protocols._lines import function
     from verify_rates.theory.protocols._streams import fifo, positive, same_maximum
     from verify_rates.theory.protocols.evidence import Found, each_case

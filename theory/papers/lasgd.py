@@ -7,7 +7,7 @@ from __future__ import annotations
 import itertools
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import BANDWIDTH, LOGISTIC, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Optimiser, Paper, claim, product
 

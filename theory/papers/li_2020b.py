@@ -12,7 +12,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import grad_norm
 from verify_rates.solvers.words import gap, grad, sqnorm
-from verify_rates.theory._theorems.common import EVERY, around
+from verify_rates.theory._tightness.shared_settings import EVERY, around
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from verify_rates.theory._theorems.common import NOISY_NONCONVEX, WAVES, around
+from verify_rates.theory._tightness.shared_settings import NOISY_NONCONVEX, WAVES, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
 

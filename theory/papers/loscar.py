@@ -12,7 +12,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import (
     DESCRIBED,
@@ -32,7 +32,7 @@ with later():
 
     from verify_rates.problems import get_problem
     from verify_rates.solvers._engine.run import simulate
-    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._notation.numbers import number
     from verify_rates.theory._timeline.traffic import traffic
     from verify_rates.theory.protocols._lines import function, pace_of, printed
     from verify_rates.theory.protocols._streams import same_maximum

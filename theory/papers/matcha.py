@@ -9,7 +9,7 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._experiment import Asked, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
@@ -24,8 +24,8 @@ with later():
     from verify_rates.solvers.topologies import get_topology
     from verify_rates.solvers.topologies.switching import _best_chances, best_alpha, matchings, rho_of, switching
     from verify_rates.solvers.topologies.switching import decomposed as by_matchings
-    from verify_rates.theory._letters.numbers import number
     from verify_rates.theory._lyapunov.rate import rate
+    from verify_rates.theory._notation.numbers import number
     from verify_rates.theory.protocols._lines import function, pace_of
     from verify_rates.theory.protocols.evidence import Found
 

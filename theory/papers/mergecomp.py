@@ -14,10 +14,10 @@ import random
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
 from verify_rates.theory._experiment import LOGISTIC, SIGMOID, Asked, Contender, Experiment, Race, Varied
-from verify_rates.theory._theorems.common import NOISY_FEEDBACK
+from verify_rates.theory._tightness.shared_settings import NOISY_FEEDBACK
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, claim, product, tuples
 
 with later():

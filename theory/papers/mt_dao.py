@@ -8,8 +8,8 @@ import itertools
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
-from verify_rates.solvers._kinds import words_at
+from verify_rates._support.lazy_imports import later
+from verify_rates.solvers._step_inspection import words_at
 from verify_rates.theory._experiment import SIGMOID, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
@@ -21,8 +21,8 @@ with later():
     import sympy as sp
 
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory._letters.numbers import number
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import number
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory._quadratic import forms
     from verify_rates.theory._quadratic.forms import Form
     from verify_rates.theory.protocols._lines import function

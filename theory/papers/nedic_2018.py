@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from verify_rates.theory._theorems.common import around
+from verify_rates.theory._tightness.shared_settings import around
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
 from verify_rates.theory.claims import DESCRIBED, Paper, claim, product
 from verify_rates.theory.sources import Reading, Source
@@ -167,7 +167,7 @@ def scaling_factor(events: Sequence[Event], n: int, bw: Any, t_batch: Any, **opt
     ----------
     events : (seconds of waiting, bytes) of every gradient tensor in backward order.
     n : workers in the ring.
-    bw : bit/s of a link in one direction, as a number (``theory._letters.units.bits_per_second`` reads text).
+    bw : bit/s of a link in one direction, as a number (``theory._notation.units.bits_per_second`` reads text).
     t_batch : seconds of a batch on one device.
     options : compression (>= 1), add, lat (s), flush_seconds, flush_bytes of the fusion buffer.
 

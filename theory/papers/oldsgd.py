@@ -6,7 +6,7 @@ from dataclasses import replace
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 
@@ -18,8 +18,8 @@ with later():
     from verify_rates.solvers._engine.arrays import world_of
     from verify_rates.solvers._engine.run import make_plan
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory._letters.numbers import holds
-    from verify_rates.theory._letters.symbols import parse, parse_condition
+    from verify_rates.theory._notation.numbers import holds
+    from verify_rates.theory._notation.symbols import parse, parse_condition
     from verify_rates.theory._quadratic import forms
     from verify_rates.theory._quadratic.transfer import quadratic
     from verify_rates.theory.protocols._lines import function, pace_function, pace_of, printed

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.words import grad, optimum, spread, sqnorm
-from verify_rates.theory._theorems.common import EVERY
+from verify_rates.theory._tightness.shared_settings import EVERY
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
 

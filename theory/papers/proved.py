@@ -8,7 +8,14 @@ from typing import Any
 
 from verify_rates.solvers.measures import distance, function_gap
 from verify_rates.solvers.words import grad, mean, optimum, spread, sqnorm
-from verify_rates.theory._theorems.common import LATE_FEEDBACK, NOISY, NOISY_FEEDBACK, QUADRATICS, WAVES, around
+from verify_rates.theory._tightness.shared_settings import (
+    LATE_FEEDBACK,
+    NOISY,
+    NOISY_FEEDBACK,
+    QUADRATICS,
+    WAVES,
+    around,
+)
 from verify_rates.theory.claims import Claim, Paper, Setting, product
 
 PAPER = Paper("Rates that Lean proves for all parameters", kind="convergence")

@@ -7,7 +7,7 @@ Its spectral radius is 1 at c = 1.
 
 from __future__ import annotations
 
-from verify_rates.theory._theorems.common import NETWORK, around
+from verify_rates.theory._tightness.shared_settings import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
 

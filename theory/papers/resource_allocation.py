@@ -17,7 +17,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import (
     BANDWIDTH,
@@ -28,7 +28,7 @@ from verify_rates.theory._experiment import (
     Varied,
 )
 from verify_rates.theory.claims import UNIT_CONVEX, Optimiser, Paper, claim, product, tuples
-from verify_rates.theory.protocols._restated import DUAL_ALLOCATION, share_distance
+from verify_rates.theory.protocols._restated_steps import DUAL_ALLOCATION, share_distance
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL, Found
 from verify_rates.theory.sources import Reading, Source
@@ -38,7 +38,7 @@ with later():
     import numpy as np
 
     from verify_rates.solvers.topologies import get_topology
-    from verify_rates.theory._letters.numbers import exact, number
+    from verify_rates.theory._notation.numbers import exact, number
 
 
 _OF_THE_DUAL = UNIT_CONVEX | {"mixing": 0.5, "measure": share_distance}

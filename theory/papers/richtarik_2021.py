@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.words import gap, grad, sqnorm
-from verify_rates.theory._theorems.common import around
+from verify_rates.theory._tightness.shared_settings import around
 from verify_rates.theory.claims import Claim, Paper, Setting, product
 from verify_rates.theory.sources import Reading, Source
 

@@ -8,7 +8,7 @@ import itertools
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.words import World
 from verify_rates.theory._experiment import (
     BANDWIDTH,
@@ -29,7 +29,7 @@ with later():
     from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory._letters.numbers import number
+    from verify_rates.theory._notation.numbers import number
     from verify_rates.theory.protocols._messages import ring_numbers
     from verify_rates.theory.protocols.evidence import Found, relative, trace
 

@@ -6,7 +6,7 @@ import itertools
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import (
     Contender,
     Experiment,

@@ -10,7 +10,7 @@ import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Paper, claim, product
 
@@ -19,7 +19,7 @@ with later():
     import numpy as np
     import sympy as sp
 
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.protocols.evidence import Found
 
 

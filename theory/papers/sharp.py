@@ -8,19 +8,27 @@ import cmath
 import math
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import consensus_error, distance, function_gap
 from verify_rates.solvers.words import grad, mean, optimum, sqnorm
-from verify_rates.theory._theorems.common import EVERY, LATE_FEEDBACK, NETWORK, NOISY, NOISY_FEEDBACK, WAVES, around
-from verify_rates.theory._theorems.line import run_on_line
-from verify_rates.theory._theorems.unrolled import UNROLLED_FEEDBACK
+from verify_rates.theory._tightness.scalar_runs import run_on_line
+from verify_rates.theory._tightness.shared_settings import (
+    EVERY,
+    LATE_FEEDBACK,
+    NETWORK,
+    NOISY,
+    NOISY_FEEDBACK,
+    WAVES,
+    around,
+)
+from verify_rates.theory._tightness.unrolled_delay import UNROLLED_FEEDBACK
 from verify_rates.theory.claims import Claim, Paper, Setting, product
 from verify_rates.theory.protocols.evidence import Found
 
 with later():
-    from verify_rates.theory._letters.numbers import number
     from verify_rates.theory._lyapunov.contraction import contraction
     from verify_rates.theory._lyapunov.rate import rate
+    from verify_rates.theory._notation.numbers import number
 
 PAPER = Paper("Sharp rates found with verify-rates", kind="convergence")
 

@@ -7,7 +7,7 @@ from typing import Any
 
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.words import gossip, grad, inner, mean, optimum, spread, sqnorm
-from verify_rates.theory._theorems.common import NETWORK, around
+from verify_rates.theory._tightness.shared_settings import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
 

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Sequence
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.words import World
 from verify_rates.theory._experiment import (
     SIGMOID,
@@ -21,7 +21,7 @@ from verify_rates.theory._experiment import (
 )
 from verify_rates.theory.claims import UNIT_NONCONVEX, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
-from verify_rates.theory.protocols._restated import UNANIMOUS_VOTE
+from verify_rates.theory.protocols._restated_steps import UNANIMOUS_VOTE
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
@@ -31,8 +31,8 @@ with later():
     from verify_rates.problems import get_problem
     from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.method import get_method
-    from verify_rates.theory._letters.numbers import exact, number
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import exact, number
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.protocols.evidence import Found
 
 

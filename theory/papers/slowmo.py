@@ -11,7 +11,7 @@ from collections.abc import Mapping
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import grad_norm_less_drift
 from verify_rates.theory._experiment import LATENCY, LOGISTIC, SIGMOID, Contender, Experiment, Race
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
@@ -20,10 +20,10 @@ from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 with later():
     import sympy as sp
 
-    from verify_rates.theory._letters.numbers import holds, number
-    from verify_rates.theory._letters.symbols import parse, parse_condition
+    from verify_rates.theory._notation.numbers import holds, number
+    from verify_rates.theory._notation.symbols import parse, parse_condition
     from verify_rates.theory._quadratic.transfer import quadratic
-    from verify_rates.theory._theorems.line import run_on_line
+    from verify_rates.theory._tightness.scalar_runs import run_on_line
     from verify_rates.theory.protocols._lines import function
     from verify_rates.theory.protocols.evidence import Found, each_case
 

@@ -5,7 +5,7 @@ The paper bounds E||g||^2 by G2. That implies sigma2 <= G2, so this condition le
 
 from __future__ import annotations
 
-from verify_rates.theory._theorems.common import WEIGHTS, around, weighted_gap
+from verify_rates.theory._tightness.shared_settings import WEIGHTS, around, weighted_gap
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source
 

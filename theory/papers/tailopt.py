@@ -8,7 +8,7 @@ import itertools
 import math
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import LATENCY, Contender, Experiment, Race, Varied
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
@@ -25,8 +25,8 @@ with later():
     from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.methods.bi2clip import biclip
     from verify_rates.solvers.words import rescale
-    from verify_rates.theory._letters.numbers import number
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import number
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory._timeline.traffic import traffic
     from verify_rates.theory.protocols._rates import rate_within
     from verify_rates.theory.protocols.evidence import Found

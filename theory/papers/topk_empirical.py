@@ -11,7 +11,7 @@ import math
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
 from verify_rates.theory._experiment import (
     BANDWIDTH,

@@ -1,6 +1,6 @@
 """Cooperative SGD (arXiv 1808.07576): local SGD on identical, non-convex data."""
 
-from verify_rates.theory._theorems.common import NOISY_NONCONVEX, WAVES
+from verify_rates.theory._tightness.shared_settings import NOISY_NONCONVEX, WAVES
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
 

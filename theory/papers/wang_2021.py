@@ -4,8 +4,8 @@ zeta2_sup bounds their mean, which is the same for n = 2.
 
 from __future__ import annotations
 
-from verify_rates.theory._theorems.common import NOISY, around
-from verify_rates.theory._theorems.means import mean_gap_after_steps
+from verify_rates.theory._tightness.means import mean_gap_after_steps
+from verify_rates.theory._tightness.shared_settings import NOISY, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source
 

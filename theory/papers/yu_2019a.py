@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, function_gap, grad_norm
-from verify_rates.theory._theorems.common import NOISY_NONCONVEX, around
+from verify_rates.theory._tightness.shared_settings import NOISY_NONCONVEX, around
 from verify_rates.theory.claims import Claim, Paper, product
 from verify_rates.theory.sources import Reading, Source
 

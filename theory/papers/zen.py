@@ -15,7 +15,7 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Paper, claim, product, tuples
 from verify_rates.theory.protocols._sparse import (

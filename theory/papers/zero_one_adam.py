@@ -6,7 +6,7 @@ import math
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import BANDWIDTH, Contender, Experiment, Race
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -19,8 +19,8 @@ with later():
     from verify_rates.problems import get_problem
     from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.compressors import get_compressor
-    from verify_rates.theory._letters.numbers import number
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import number
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.protocols._messages import pieces
     from verify_rates.theory.protocols.evidence import Found, relative, trace
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from types import ModuleType
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.method import _BuiltIn
 from verify_rates.theory.claims import Claim, product
 from verify_rates.theory.protocols.evidence import Found

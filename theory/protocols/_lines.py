@@ -10,8 +10,8 @@ from typing import Any
 
 import sympy as sp
 
-from verify_rates._support.later import later
-from verify_rates.theory._letters.symbols import parse
+from verify_rates._support.lazy_imports import later
+from verify_rates.theory._notation.symbols import parse
 
 with later():
     from verify_rates.theory._timeline.line import timeline

@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from fractions import Fraction
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
 
 with later():

@@ -6,7 +6,7 @@ A *deviation* is a worker's vector less the mean over the workers, which W keeps
     symmetry    <W u, v> = <u, W v>                    both calls have one matrix
     norm        |W v|^2 <= |v|^2                       for matrices that change
     window      |P v|^2 <= (1 - p) |v|^2               P is the product of a round's matrices
-    directed    |U d|^2 <= var(u) |d|^2, and others    on a directed graph; ``steps/directed.py`` lists them
+    directed    |U d|^2 <= var(u) |d|^2, and others    on a directed graph; ``steps/directed_graphs.py`` lists them
 
 For low = -1/2 and high = 1/2, "gossip" says |W v| <= |v|/2.  With one matrix it holds for all combinations of the
 arguments; that is "sector", whose multipliers form a semidefinite matrix.  So do those of "norm" and "window".
@@ -21,7 +21,7 @@ from fractions import Fraction
 from typing import cast
 
 from verify_rates.proofs_check._checker.algebra.vectors import DEVIATION, Form, Number, Vector, added
-from verify_rates.proofs_check._checker.conditions.declared import (
+from verify_rates.proofs_check._checker.conditions.declaration import (
     BLOCK,
     NUMBER,
     Fact,
@@ -32,8 +32,8 @@ from verify_rates.proofs_check._checker.conditions.declared import (
     condition,
     fact_of,
 )
-from verify_rates.proofs_check._checker.steps.directed import DIRECTED_WORDS
-from verify_rates.proofs_check._checker.steps.running import Running
+from verify_rates.proofs_check._checker.steps.directed_graphs import DIRECTED_WORDS
+from verify_rates.proofs_check._checker.steps.script_interpreter import Running
 from verify_rates.proofs_check._checker.steps.scripts import MIXINGS
 
 GOSSIP = call_of(*MIXINGS)

@@ -1,4 +1,4 @@
-"""The conditions of nonlinear operators (``steps/operators.py``), and those that a step states (``steps/stated.py``).
+"""The conditions of nonlinear operators (``steps/operators.py``), and those that a step states (``steps/stated_conditions.py``).
 
 The result u of an operator at v is an unknown vector.  A proof knows only these *conditions* of it:
 
@@ -8,7 +8,7 @@ The result u of an operator at v is an unknown vector.  A proof knows only these
     value in norm, gradient in norm       smoothness in the max or spectral norm, along a step of bounded length
     stated, stated equal                  what the step itself requires, such as an exact line search
 
-``steps/known.py`` lists the inequalities of each operator.  Their constants enter the bound as multiples of 1, or of
+``steps/builtin_operators.py`` lists the inequalities of each operator.  Their constants enter the bound as multiples of 1, or of
 the dimension d in a theorem for every d.  The code says that they are *charged* to the *letter* "1" or "d".
 """
 
@@ -17,7 +17,7 @@ from __future__ import annotations
 from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.vectors import OWN, Number, added
-from verify_rates.proofs_check._checker.conditions.declared import (
+from verify_rates.proofs_check._checker.conditions.declaration import (
     NUMBER,
     POINT,
     Fact,
@@ -29,9 +29,9 @@ from verify_rates.proofs_check._checker.conditions.declared import (
     fact_of,
     square,
 )
-from verify_rates.proofs_check._checker.steps.known import Inequality
+from verify_rates.proofs_check._checker.steps.builtin_operators import Inequality
 from verify_rates.proofs_check._checker.steps.operators import CALLED, SQUARED_NOISE
-from verify_rates.proofs_check._checker.steps.running import Running
+from verify_rates.proofs_check._checker.steps.script_interpreter import Running
 
 OPERATION = call_of("operate")
 ROLE = NUMBER
@@ -139,7 +139,7 @@ IS_EQUATION = Hypothesis(lambda row: row.run.required[row.calls[0]].is_equation,
 def stated(run: Running, k: int) -> Fact:
     """The inequality that call k requires, such as |u - g|^2 <= |g|^2/4 for an inexact gradient u.
 
-    A sentence without the clause on stated conditions has only those that ``steps/squares.py`` proves.
+    A sentence without the clause on stated conditions has only those that ``steps/adam_quotient.py`` proves.
     """
     form, bound, _ = run.required[k]
     return fact_of(form, {run.problem.operators.letter: bound})

@@ -5,7 +5,7 @@ charges.  These additions are at most C in total.  If no function value is left 
 semidefinite form in each block of unknown vectors, then the sum is at least 0.  So F + C >= 0.
 
 A *fact* is an inequality of ``conditions/``, and its *charge* is its constant right side, such as sigma2.  A *block*
-holds unknowns that are orthogonal to all others (``steps/running.py``).  For example, take one worker, L = 1, x* = 0
+holds unknowns that are orthogonal to all others (``steps/script_interpreter.py``).  For example, take one worker, L = 1, x* = 0
 and a gradient g with the noise e.  Let F = |x|^2 - |x - g - e|^2.  Add twice |g|^2 - <g, x> <= 0, and once
 |e|^2 <= sigma2.  That leaves |g|^2 in the block of x and g, and 0 in that of e.  So F + sigma2 >= 0 in expectation.
 
@@ -19,7 +19,7 @@ from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
-from verify_rates.proofs_check._checker.algebra.definite import is_clearly_definite, outer_sum
+from verify_rates.proofs_check._checker.algebra.definiteness import is_clearly_definite, outer_sum
 from verify_rates.proofs_check._checker.algebra.vectors import (
     BOTH,
     DEVIATION,
@@ -31,9 +31,9 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     combined,
 )
 from verify_rates.proofs_check._checker.conditions import of_draws, of_functions, of_lemmas, of_mixing, of_operators
-from verify_rates.proofs_check._checker.conditions.declared import Condition, Fact, admitted, fact_of, square
+from verify_rates.proofs_check._checker.conditions.declaration import Condition, Fact, admitted, fact_of, square
 from verify_rates.proofs_check._checker.steps.problem import Problem
-from verify_rates.proofs_check._checker.steps.running import Running
+from verify_rates.proofs_check._checker.steps.script_interpreter import Running
 from verify_rates.proofs_check.checker import Refused, _list, _need, fraction, semidefinite
 
 MODULES = (of_functions, of_draws, of_mixing, of_operators, of_lemmas)

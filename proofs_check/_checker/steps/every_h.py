@@ -1,6 +1,6 @@
 """A proof about a summed round at H = 1 is one for every H, if H can be scaled away.
 
-A *summed round* is H local steps, written as one step with their mean gradient local_grad (``summed.py``).  Its
+A *summed round* is H local steps, written as one step with their mean gradient local_grad (``summed_round.py``).  Its
 *registers* are x*, the vectors of the state, and the results of its calls.
 
 With the step size gamma/H, the summed round must be that of H = 1, once each register is divided by a power of H.
@@ -27,7 +27,7 @@ from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.algebra.scalars import Scalar
 from verify_rates.proofs_check._checker.algebra.vectors import Number, Vector
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, Drift, Script
-from verify_rates.proofs_check._checker.steps.summed import Layout, Summed
+from verify_rates.proofs_check._checker.steps.summed_round import Layout, Summed
 from verify_rates.proofs_check.checker import _need
 
 UNSCALED = "its round depends on H in another way than through gamma H"

@@ -63,7 +63,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     mean_of,
 )
 from verify_rates.proofs_check._checker.steps.problem import Problem
-from verify_rates.proofs_check._checker.steps.running import Running
+from verify_rates.proofs_check._checker.steps.script_interpreter import Running
 from verify_rates.proofs_check._checker.steps.scripts import Script
 from verify_rates.proofs_check.checker import _list, _need
 

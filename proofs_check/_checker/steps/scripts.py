@@ -21,7 +21,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     Vector,
 )
 from verify_rates.proofs_check._checker.steps import operators
-from verify_rates.proofs_check._checker.steps.stated import STATING, Requirement, requirement_of
+from verify_rates.proofs_check._checker.steps.stated_conditions import STATING, Requirement, requirement_of
 from verify_rates.proofs_check.checker import (
     _index,
     _keys,
@@ -52,7 +52,7 @@ DETAILS = {  # the numbers of entries that may follow the argument; other calls 
 
 
 class Drift(NamedTuple):
-    """The numbers of a condition of ``summed.py``.  ``variance`` is s2/sigma2."""
+    """The numbers of a condition of ``summed_round.py``.  ``variance`` is s2/sigma2."""
 
     terms: list[tuple[Number, Number, Vector]]
     variance: Number

@@ -13,7 +13,7 @@ Degrees are checked as units are.  A certificate with
     "scale": {"name": "c", "degrees": {"gamma": 1}}
 
 speaks of every c > 0, which grows like a gradient.  Its other parameters have these degrees, or 0.  So a proof for
-L = c = 1 is one for every L and c.  ``known.py`` says how the operators scale.
+L = c = 1 is one for every L and c.  ``builtin_operators.py`` says how the operators scale.
 
 This is Lemma S of ``_checker/README.md``.  ``Units.of`` gives the unit of a formula.  ``follow`` finds those
 of the vectors of the state and sees that each step keeps them, and ``of_measure`` gives that of the measure.
@@ -30,9 +30,9 @@ from verify_rates.proofs_check._checker.algebra import polynomials
 from verify_rates.proofs_check._checker.algebra.formulas import value_of
 from verify_rates.proofs_check._checker.algebra.scalars import OPEN, Box, Factors, Quotient, Scalar
 from verify_rates.proofs_check._checker.algebra.vectors import BOTH, Vector
-from verify_rates.proofs_check._checker.steps.known import Grows, growth_of
+from verify_rates.proofs_check._checker.steps.builtin_operators import Grows, growth_of
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, GRADIENTS, Call, Script
-from verify_rates.proofs_check._checker.steps.stated import STATING
+from verify_rates.proofs_check._checker.steps.stated_conditions import STATING
 from verify_rates.proofs_check.checker import Number, Refused, _need
 
 

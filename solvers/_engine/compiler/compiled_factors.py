@@ -14,7 +14,7 @@ from numba.extending import register_jitable
 from verify_rates.solvers import words
 from verify_rates.solvers._engine.compiler.compiled_words import average, divisor, word
 from verify_rates.solvers._factors import ROUNDED_ZERO, workers_on_the_left
-from verify_rates.solvers._kernels.own_kernels import meaning
+from verify_rates.solvers._kernels.user_kernels import meaning
 
 register_jitable(workers_on_the_left)
 

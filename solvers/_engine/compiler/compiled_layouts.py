@@ -6,7 +6,7 @@ from numba.extending import register_jitable
 
 from verify_rates.solvers import words
 from verify_rates.solvers._engine.compiler.compiled_words import average, gradients, word
-from verify_rates.solvers._kernels.own_kernels import meaning
+from verify_rates.solvers._kernels.user_kernels import meaning
 from verify_rates.solvers._layouts import (
     group_mean,
     irregular,

@@ -20,7 +20,6 @@ from numba.extending import register_jitable
 from verify_rates.errors import UsageError
 from verify_rates.solvers import words
 from verify_rates.solvers._chunks import largest_divisor
-from verify_rates.solvers._engine.ages import ABSENT
 from verify_rates.solvers._engine.arrays import TOO_MANY_FLIPS
 from verify_rates.solvers._engine.compiler.machine import (
     _early,
@@ -33,9 +32,10 @@ from verify_rates.solvers._engine.compiler.machine import (
     spread_into,
 )
 from verify_rates.solvers._engine.proximal import proximal
+from verify_rates.solvers._engine.staleness import ABSENT
 from verify_rates.solvers._kernels.draws import generator
-from verify_rates.solvers._kernels.kept import kept
-from verify_rates.solvers._kernels.own_kernels import meaning
+from verify_rates.solvers._kernels.kernel_cache import kept
+from verify_rates.solvers._kernels.user_kernels import meaning
 from verify_rates.solvers._kernels.world import call_grad, call_value, fresh, shaped
 from verify_rates.solvers.compressors._kernels import _cosine_basis, _decode, _encode
 from verify_rates.solvers.compressors.base import FLOAT_BITS

@@ -22,8 +22,8 @@ from verify_rates.solvers._engine.compiler import machine
 from verify_rates.solvers._engine.compiler.machine import ONE, ZERO
 from verify_rates.solvers._engine.compiler.rare_words import function_address, word_address
 from verify_rates.solvers._engine.plan import Plan
-from verify_rates.solvers._traced.graph import DECISIONS, MEASURED, NUMBER, Graph, Node, on_numbers
-from verify_rates.solvers._traced.tracer import Untraceable
+from verify_rates.solvers._tracing.graph import DECISIONS, MEASURED, NUMBER, Graph, Node, on_numbers
+from verify_rates.solvers._tracing.tracer import Untraceable
 from verify_rates.solvers.words import Kind
 
 _ON_NUMBERS = {

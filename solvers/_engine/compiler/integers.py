@@ -7,8 +7,8 @@ from collections.abc import Callable, Iterable
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._engine.plan import Plan
-from verify_rates.solvers._traced.clock import ENDS, MAX_PERIOD
-from verify_rates.solvers._traced.tracer import Pins
+from verify_rates.solvers._tracing.time_dependence import ENDS, MAX_PERIOD
+from verify_rates.solvers._tracing.tracer import Pins
 
 MAX_BITS = 63
 

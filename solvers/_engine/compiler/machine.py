@@ -18,7 +18,7 @@ from numba.extending import intrinsic
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers._kernels.draws import generator
-from verify_rates.solvers._kernels.kept import _part, kept
+from verify_rates.solvers._kernels.kernel_cache import _part, kept
 from verify_rates.solvers._kernels.signatures import VECTOR
 from verify_rates.solvers._kernels.world import (
     MEASURE,

@@ -22,10 +22,10 @@ from verify_rates.solvers._engine.compiler import (  # noqa: F401  they register
     compiled_words,
 )
 from verify_rates.solvers._engine.compiler.machine import OTHER_FUNCTION, OTHER_WORD
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 from verify_rates.solvers._kernels.world import address, shaped, store
-from verify_rates.solvers._traced.graph import NUMBER
-from verify_rates.solvers._traced.tracer import Untraceable
+from verify_rates.solvers._tracing.graph import NUMBER
+from verify_rates.solvers._tracing.tracer import Untraceable
 from verify_rates.solvers.words import Kind
 
 _SHAPES = {Kind.SHARED: "(w.d,)", Kind.PER_WORKER: "(w.n, w.d)"}

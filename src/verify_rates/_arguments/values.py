@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 
 from verify_rates._arguments.read_code import asked
 from verify_rates._support.docstrings import with_parameters
-from verify_rates._support.ignored import Default
-from verify_rates._support.later import later
+from verify_rates._support.ignored_warning import Default
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import shown
 from verify_rates.errors import Nonlinear, UnknownArgument, UsageError, nearest
 from verify_rates.solvers._specs import comma_parts, option
@@ -27,16 +27,16 @@ if TYPE_CHECKING:
     from sympy import Expr
 
 with later():
-    from verify_rates._arguments.ignored import warn_of_constants, warn_of_parts_of_a_run
+    from verify_rates._arguments.ignored_arguments import warn_of_constants, warn_of_parts_of_a_run
     from verify_rates.problems import get_problem
     from verify_rates.solvers._models import compressors_on
     from verify_rates.solvers._tensors import shapes_of
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.compressors._two_way import two_way
     from verify_rates.theory import _sums as sums
-    from verify_rates.theory._letters import schedules
-    from verify_rates.theory._letters.numbers import number as evaluated
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation import schedules
+    from verify_rates.theory._notation.numbers import number as evaluated
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory._sums import as_arguments, classes_of, letters_in_sum, with_numbers
 
 CLASSES = ("delta", "Delta2", "omega")  # constants of a compressor, each of which names its class

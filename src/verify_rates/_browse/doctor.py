@@ -12,7 +12,7 @@ from dataclasses import asdict, dataclass
 from importlib import import_module, metadata
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 
 with later():
     import clarabel
@@ -28,8 +28,8 @@ with later():
     from verify_rates.problems._data import datasets as data
     from verify_rates.problems._data.datasets import get_data
     from verify_rates.solvers._engine.run import simulate
-    from verify_rates.solvers._kernels import cache
-    from verify_rates.solvers._kernels.cache import root
+    from verify_rates.solvers._kernels import cache_keys
+    from verify_rates.solvers._kernels.cache_keys import root
     from verify_rates.solvers._sums import usual_sum
     from verify_rates.solvers.method import methods
 
@@ -131,7 +131,7 @@ def _data() -> str:
 
 def _cache() -> str:
     folder = root()
-    if str(folder) == os.environ.get(cache.TEMPORARY):
+    if str(folder) == os.environ.get(cache_keys.TEMPORARY):
         raise OSError("nothing is kept between runs; set VERIFY_RATES_CACHE to a folder that can be written")
     with tempfile.TemporaryFile(dir=folder):
         pass

@@ -15,18 +15,18 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from verify_rates._browse.printed import printed
-from verify_rates._browse.readings import Applicability, _words, readings, sample_hyper
-from verify_rates._support.later import later
+from verify_rates._browse.applicability import Applicability, _words, readings, sample_hyper
+from verify_rates._browse.entry_labels import printed
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.views import Typeset
 from verify_rates.errors import UsageError
 from verify_rates.errors import found as known_name
 from verify_rates.proofs_check.lean.library import NOTE, PROVED
 from verify_rates.solvers import words
-from verify_rates.solvers._inferred import possible_words
 from verify_rates.solvers._losses import LOSSES
-from verify_rates.solvers._operators import built_in
+from verify_rates.solvers._operators import builtin_operators
 from verify_rates.solvers._operators.measures import EXAMPLES, measure_of
+from verify_rates.solvers._start_and_rounds import possible_words
 from verify_rates.solvers._sums import SMOOTH_CONVEX, as_text, usual_sum
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import Method, methods
@@ -42,7 +42,7 @@ with later():
     from verify_rates.solvers.compressors import compressors
     from verify_rates.solvers.topologies import directed_graphs, fixed_graphs, switching
     from verify_rates.theory import papers
-    from verify_rates.theory._letters import table
+    from verify_rates.theory._notation import table
 
 Row = dict[str, Any]
 PARAMETERS = re.compile(r"\n+Parameters\n-+\n(.+(?:\n.+)*)")  # this section of a docstring
@@ -213,7 +213,7 @@ def _measures(extra: Iterable[ModuleType]) -> dict[str, Any]:
 
 def _words_of_a_step() -> dict[str, Callable[..., Any]]:
     """Functions whose first argument is the world, as a step function calls them."""
-    modules = (words, built_in)
+    modules = (words, builtin_operators)
     functions = [pair for module in modules for pair in inspect.getmembers(module, inspect.isfunction)]
     homes = [module.__name__ for module in modules]
     return {

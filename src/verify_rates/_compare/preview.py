@@ -14,14 +14,14 @@ from collections.abc import Sequence
 
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Study
-from verify_rates._compare.answer.short import tabulate_seconds
+from verify_rates._compare.answer.short_answer import tabulate_seconds
 from verify_rates._compare.answer.text import wrap_item
+from verify_rates._compare.number_formats import format_number, format_range
 from verify_rates._compare.question.plan import CONSTANT
 from verify_rates._compare.runs.experiment import Experiment
-from verify_rates._compare.words import format_number, format_range
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted
-from verify_rates._work.shared import tell
+from verify_rates._work.process_pool import tell
 
 with later():
     from verify_rates._compare.study import StudyBuilder

@@ -20,7 +20,7 @@ from functools import cache
 import numpy as np
 
 from verify_rates._compare.answer.result import CLOSE, Arrived, Basis, Point, Study, Trace, Tuning
-from verify_rates._compare.arrived import summarise_updates
+from verify_rates._compare.number_formats import format_quantity
 from verify_rates._compare.question.axes import Axis, Link
 from verify_rates._compare.question.entries import DELAY
 from verify_rates._compare.question.settings import BATCHES, Choice, batches_of, without_batches
@@ -29,15 +29,15 @@ from verify_rates._compare.runs.probes import has_momentum, is_plain_sgd
 from verify_rates._compare.runs.remarks import describe_runs, explain_shortfall, warn_of_brief_runs
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.special_case import find_sgd_case
+from verify_rates._compare.runs.step_size_search import Ending, Tuned
 from verify_rates._compare.runs.trace_costs import TraceCosts
 from verify_rates._compare.runs.tuner import Tuner
-from verify_rates._compare.runs.tuning import Ending, Tuned
+from verify_rates._compare.staleness_summary import summarise_updates
 from verify_rates._compare.theory.band import Band
-from verify_rates._compare.theory.predicted import Predictor
-from verify_rates._compare.words import format_quantity
+from verify_rates._compare.theory.prediction import Predictor
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.progress import doing
-from verify_rates._support.rounded import round_to_digits
+from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.solvers._worker_weights import has_weights
 
 DIGITS = 4  # of the numbers in a trace

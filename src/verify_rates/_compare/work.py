@@ -25,21 +25,21 @@ from typing import NamedTuple, TypeVar, cast
 
 import numpy as np
 
-from verify_rates._compare.ahead import compilation_jobs, proof_jobs
 from verify_rates._compare.answer.comparison import as_data, study_from_data
 from verify_rates._compare.answer.result import Study
+from verify_rates._compare.prefetch import compilation_jobs, proof_jobs
 from verify_rates._compare.preview import Preview, summarise_in_a_line
 from verify_rates._compare.question.entries import Entry
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.experiment import Experiment
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted, shown
-from verify_rates._work.kept import Kept
-from verify_rates._work.shared import shared_out, tell
-from verify_rates._work.stamps import names_in, stamp_of, stamp_of_step
+from verify_rates._work.fingerprints import names_in, stamp_of, stamp_of_step
+from verify_rates._work.process_pool import shared_out, tell
+from verify_rates._work.result_cache import Kept
 from verify_rates._work.time_left import Log, followed
-from verify_rates.theory._inputs.bends import BentBandwidth
+from verify_rates.theory._measurements.nonlinear_links import BentBandwidth
 
 with later():
     from verify_rates._compare.study import StudyBuilder

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from copy import deepcopy
 from html import escape
 
-from verify_rates._compare.answer import map_text, short, tables, text
+from verify_rates._compare.answer import map_text, short_answer, tables, text
 from verify_rates._compare.answer.caveats import WARNING, list_caveats
 from verify_rates._compare.answer.comparison import Comparison, describe_each_study
 from verify_rates._compare.answer.headline import write_headline
@@ -19,7 +19,7 @@ from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.races import Race, make_races
 from verify_rates._compare.answer.result import CLOSE, Point, Study
 from verify_rates._compare.answer.winners import summarise
-from verify_rates._compare.words import format_quantity, format_range
+from verify_rates._compare.number_formats import format_quantity, format_range
 from verify_rates._pages.markup import embedded, filled
 from verify_rates._plots.compare import has_bands
 from verify_rates._support.lists import join_with_and
@@ -44,14 +44,14 @@ def page_of(result: Comparison) -> str:
     known = deepcopy(result)  # a copy has no values that are computed on demand
     races = make_races(known.sweeps)
     answer, *opening = [*_verdict(known.studies), *write_headline(races)]
-    warnings = [*list_caveats(known.sweeps, races), *short.explain_open_verdict(known.studies)]
+    warnings = [*list_caveats(known.sweeps, races), *short_answer.explain_open_verdict(known.studies)]
     return filled(
         "comparison_report.html",
         answer=escape(answer),
         opening=f"<p>{escape(' '.join(opening))}</p>",
         seconds=embedded(known.plot(), SECONDS, DPI),
         times=_times(races),
-        caveats=f"{_list(warnings)}<p>{escape(' '.join(short.describe_theory(known.studies, races)))}</p>",
+        caveats=f"{_list(warnings)}<p>{escape(' '.join(short_answer.describe_theory(known.studies, races)))}</p>",
         setup="".join(f"<dt>{escape(term)}<dd>{_lines(lines)}" for term, lines in _setup(known, races) if lines),
         details="".join(_folded(*part) for part in _details(known)),
         made=escape(f"verify-rates {versions()['verify-rates']}"),
@@ -89,14 +89,14 @@ def _times(races: Sequence[Race]) -> str:
     """The table of the short answer, with all problems and networks.  The last sign of a cell is its mark."""
     places = range(len(races[0].networks))
     table = "<thead>"
-    for row in short.rows_of_networks(races[0], places):
+    for row in short_answer.rows_of_networks(races[0], places):
         table += "<tr>" + "".join(f"<th>{escape(cell.strip())}" for cell in row)
     for race in races:
-        table += f"<tbody><tr><th colspan={len(places) + 1}>{escape(short.heading_of(race))}"
-        for label, *cells in short.rows_of_times(race, places):
+        table += f"<tbody><tr><th colspan={len(places) + 1}>{escape(short_answer.heading_of(race))}"
+        for label, *cells in short_answer.rows_of_times(race, places):
             times = "".join(f"<td>{escape(cell[:-1])}<i>{cell[-1].strip()}</i>" for cell in cells)
             table += f"<tr><th>{escape(label)}{times}"
-    legend = escape("; ".join(short.legend_of(races, places)))
+    legend = escape("; ".join(short_answer.legend_of(races, places)))
     return f"<div class=wide><table class=times>{table}</table></div><p class=legend>{legend}</p>"
 
 

@@ -9,13 +9,13 @@ from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from typing import Any
 
+from verify_rates._pages.claim_markdown import number, prose
 from verify_rates._pages.curves import CURVES, Curve
 from verify_rates._pages.evidence import is_residual
-from verify_rates._pages.words import number, prose
-from verify_rates._support.later import later
-from verify_rates._support.rounded import round_to_digits
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
-from verify_rates.checks.reports._standing import verdict_words
+from verify_rates.checks.reports._attribution import verdict_words
 from verify_rates.checks.reports.result import Result
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import get_method
@@ -25,7 +25,7 @@ from verify_rates.theory.protocols.evidence import IDENTITY_RTOL
 with later():
     from verify_rates.checks._by_runs.moments import check_moments
     from verify_rates.checks._by_runs.runs import check_run
-    from verify_rates.checks._by_worst_case import exact
+    from verify_rates.checks._by_worst_case import exact_evidence
 
 Data = dict[str, Any]
 
@@ -114,7 +114,7 @@ def _solved(claim: Claim) -> Data | None:
     return _lines(
         claim,
         "steps N",
-        [(N, {"worst case": exact.check_worst_case(claim, {**point, "N": N})}) for N in SOLVED],
+        [(N, {"worst case": exact_evidence.check_worst_case(claim, {**point, "N": N})}) for N in SOLVED],
         _told(claim, point),
     )
 

@@ -10,10 +10,10 @@ from collections.abc import Mapping
 from functools import cache
 from typing import Any
 
-from verify_rates._pages.words import number, prose, sentence
+from verify_rates._pages.claim_markdown import number, prose, sentence
 from verify_rates.checks._base.verdicts import Check, State, Verdict
 from verify_rates.checks.reports.result import Result
-from verify_rates.theory._letters.table import LETTERS
+from verify_rates.theory._notation.table import LETTERS
 from verify_rates.theory.claims import Setting
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL
 

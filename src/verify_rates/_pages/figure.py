@@ -7,7 +7,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from verify_rates._pages.data import Data
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL
 
 with later():

@@ -7,11 +7,11 @@ from typing import Any
 
 from verify_rates._browse.listing import paper_methods
 from verify_rates._pages import evidence as evidence
+from verify_rates._pages.claim_markdown import folded, prose
 from verify_rates._pages.experiment.overview import overview
 from verify_rates._pages.text import MODEL_JUDGED, Results, context, counts, link, origin, repair, shown_claims
-from verify_rates._pages.words import folded, prose
 from verify_rates.checks._base.verdicts import Verdict
-from verify_rates.checks.reports._standing import Standing, amounts_to, standing
+from verify_rates.checks.reports._attribution import Standing, amounts_to, standing
 from verify_rates.theory.claims import Claim
 
 _WHAT = {

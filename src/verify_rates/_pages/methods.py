@@ -10,16 +10,16 @@ from typing import NamedTuple
 
 import sympy as sp
 
+from verify_rates._browse.applicability import how_it_runs, reading_of, require_words, sample_hyper
 from verify_rates._browse.listing import source_of
-from verify_rates._browse.readings import how_it_runs, reading_of, require_words, sample_hyper
-from verify_rates._pages.words import number, prose, tex
+from verify_rates._pages.claim_markdown import number, prose, tex
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._kinds import check_kinds
-from verify_rates.solvers._traced.graph import Untraceable
-from verify_rates.solvers._traced.latex import USUAL_NAMES, Names, Rule, update_rule
+from verify_rates.solvers._step_inspection import check_kinds
+from verify_rates.solvers._tracing.graph import Untraceable
+from verify_rates.solvers._tracing.latex import USUAL_NAMES, Names, Rule, update_rule
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import RUNS_IT
-from verify_rates.theory._letters.table import LETTERS
+from verify_rates.theory._notation.table import LETTERS
 from verify_rates.theory._quadratic.transfer import quadratic
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._timeline.line import timeline

@@ -7,14 +7,14 @@ from dataclasses import dataclass
 from fractions import Fraction
 from typing import Any
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 
 with later():
     import networkx as nx
     import numpy as np
 
-    from verify_rates.theory._letters.numbers import exact
-    from verify_rates.theory._letters.symbols import parse
+    from verify_rates.theory._notation.numbers import exact
+    from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.papers import (
         ab_training,
         adaptive_dfl,

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 
+from verify_rates._browse.entry_labels import printed, printed_facts
 from verify_rates._browse.listing import Entries, Entry, facts_of_method
-from verify_rates._browse.printed import printed, printed_facts
+from verify_rates._pages.claim_markdown import as_typed, as_written, formula_rows
 from verify_rates._pages.evidence import assumptions
 from verify_rates._pages.methods import code_of, rule_of
-from verify_rates._pages.words import as_typed, as_written, formula_rows
 from verify_rates._support import views
 from verify_rates.checks.reports.report import SYMBOLS, Report, checked_by, shown, tightness
 from verify_rates.checks.reports.result import Result

@@ -21,28 +21,36 @@ from matplotlib.figure import Figure
 
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._pages import mathml
+from verify_rates._pages.claim_markdown import (
+    as_typed,
+    formula_rows,
+    in_own_letters,
+    letters_as_typed,
+    renamed_in,
+    tex,
+    typeset,
+)
 from verify_rates._pages.comparison_report import page_of
 from verify_rates._pages.evidence import assumptions, refuting
 from verify_rates._pages.markup import embedded, filled
 from verify_rates._pages.methods import code_of, rule_of
-from verify_rates._pages.sampled import draws_workers, means_are_sampled, samples_by_p, sampling
 from verify_rates._pages.theorem_report import write_overview, write_statement
-from verify_rates._pages.words import as_typed, formula_rows, in_own_letters, letters_as_typed, renamed_in, tex, typeset
+from verify_rates._pages.worker_sampling import draws_workers, means_are_sampled, samples_by_p, sampling
 from verify_rates._plots.canvas import new_figure
-from verify_rates._support.plain import no_formula
+from verify_rates._support.plain_data import no_formula
 from verify_rates.checks._attacks.orders import at_its_strictest
-from verify_rates.checks._base.ignored import letters_in_texts
+from verify_rates.checks._base.ignored_symbols import letters_in_texts
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks._base.verdicts import shown as point
 from verify_rates.checks._by_runs.parabolas import shorter_runs
 from verify_rates.checks._by_runs.runs import measure_from, problem_of
+from verify_rates.checks.reports._attribution import amounts_to, is_ours, premises_met, verdict_words
+from verify_rates.checks.reports._coverage import what_was_tried
 from verify_rates.checks.reports._notes import LOGS, answer, for_a_review, headline, is_searched, needs_remark
 from verify_rates.checks.reports._paper_letters import in_paper_letters
-from verify_rates.checks.reports._standing import amounts_to, is_ours, premises_met, verdict_words
 from verify_rates.checks.reports._statements import StatementResult, group_by_theorem
 from verify_rates.checks.reports._store import versions
-from verify_rates.checks.reports._tried import what_was_tried
 from verify_rates.checks.reports.report import (
     HTML_COLOURS,
     SYMBOLS,
@@ -57,9 +65,9 @@ from verify_rates.checks.reports.result import Result
 from verify_rates.checks.reports.witness import stored_with_claim
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.run import simulate
-from verify_rates.solvers._traced.latex import MEANINGS, Names, symbol
+from verify_rates.solvers._tracing.latex import MEANINGS, Names, symbol
 from verify_rates.solvers.method import Method, methods
-from verify_rates.theory._letters.of_claims import parse
+from verify_rates.theory._notation.claim_parser import parse
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory.claims import ORIGINS, OWN, Claim, claims

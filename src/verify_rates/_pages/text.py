@@ -10,16 +10,16 @@ from types import ModuleType
 from typing import Any
 
 from verify_rates._browse.listing import paper_methods
+from verify_rates._pages import claim_markdown as words
 from verify_rates._pages import evidence as evidence
-from verify_rates._pages import words as words
+from verify_rates._pages.claim_markdown import folded as folded
+from verify_rates._pages.claim_markdown import prose
 from verify_rates._pages.experiment.section import section as experiment_section
 from verify_rates._pages.methods import method_section
-from verify_rates._pages.proved import floors, our_bound
-from verify_rates._pages.words import folded as folded
-from verify_rates._pages.words import prose
+from verify_rates._pages.proved_bounds import floors, our_bound
 from verify_rates._support.lists import join_with_and
 from verify_rates.checks._base.verdicts import Verdict
-from verify_rates.checks.reports._standing import amounts_to, is_ours, premises_met, standing, verdict_words
+from verify_rates.checks.reports._attribution import amounts_to, is_ours, premises_met, standing, verdict_words
 from verify_rates.checks.reports.report import SYMBOLS
 from verify_rates.checks.reports.result import Result
 from verify_rates.proofs_check.lean.library import PROVED

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from html import escape
 
 from verify_rates._pages.markup import embedded
-from verify_rates.checks._programs.answer import COMPARE, Answer, describe_evidence, write_sizes
-from verify_rates.checks._programs.running.values import write_choices
+from verify_rates.checks._theorem_functions.answer import COMPARE, Answer, describe_evidence, write_sizes
+from verify_rates.checks._theorem_functions.execution.values import write_choices
 from verify_rates.checks.reports._statements import StatementResult
 from verify_rates.checks.reports.report import HTML_COLOURS, SYMBOLS
 

@@ -13,11 +13,11 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import MaxNLocator, PercentFormatter, StrMethodFormatter
 
 from verify_rates._plots.canvas import new_figure, panels, save
-from verify_rates._support.plain import no_formula
+from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import UsageError
-from verify_rates.theory._choose.advice import Advice, Way
-from verify_rates.theory._choose.layout import duration
-from verify_rates.theory._choose.utilisation import MOSTLY, Utilisation, every, in_batches, percent
+from verify_rates.theory._planning.advice import Advice, Way
+from verify_rates.theory._planning.layout import duration
+from verify_rates.theory._planning.utilisation import MOSTLY, Utilisation, every, in_batches, percent
 
 ADVISED, OTHER, REORDERED = "#01665e", "0.7", "#dfc27d"
 WIDTH, HEIGHT_OF_PANELS, HEIGHT_OF_A_LINE = 10.0, 4.2, 0.18  # inches

@@ -10,10 +10,10 @@ from matplotlib.figure import Figure
 
 from verify_rates._plots import canvas, figures
 from verify_rates._plots.history import check_format
-from verify_rates._support.plain import no_formula
+from verify_rates._support.plain_data import no_formula
 
 if TYPE_CHECKING:
-    from verify_rates._guaranteed.measured import MeasuredAssumptions
+    from verify_rates._guarantees.measured_constants import MeasuredAssumptions
 
 PANELS = {  # with the columns that each shows, and their labels
     "step size": {"gamma": "the run's", "limit": "theorem's limit"},

@@ -22,8 +22,8 @@ from matplotlib.colors import Colormap, to_rgb
 from matplotlib.figure import Figure
 from matplotlib.typing import ColorType
 
-from verify_rates._plots import figures, restyle
-from verify_rates._support.plain import plain
+from verify_rates._plots import figures, style_overrides
+from verify_rates._support.plain_data import plain
 from verify_rates._support.views import _Style
 from verify_rates.errors import UsageError, found
 
@@ -160,15 +160,15 @@ def finish(figure: Figure, series: Sequence[str] = ()) -> None:
     """Apply the user's colours, labels and title.  ``series`` names the methods, if the figure compares some."""
     options = style()
     if "colors" in options:
-        restyle.recolour(_new_artists(figure), options["colors"], series)
+        style_overrides.recolour(_new_artists(figure), options["colors"], series)
     if "labels" in options:
-        restyle.relabel(_new_artists(figure), options["labels"], series)
+        style_overrides.relabel(_new_artists(figure), options["labels"], series)
     if "title" in options:
         _set_title(figure, options["title"])
     if "ax" not in options and is_for_paper():
-        restyle.fit_texts(figure)
+        style_overrides.fit_texts(figure)
         if len(figure.axes) == 1:
-            restyle.make_room_for_legend(figure.axes[0])
+            style_overrides.make_room_for_legend(figure.axes[0])
 
 
 def _new_artists(figure: Figure) -> list[Artist]:

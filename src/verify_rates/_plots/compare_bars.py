@@ -17,7 +17,7 @@ from matplotlib.patches import Patch
 from verify_rates._compare.answer.headline import Finish
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Point, Study
-from verify_rates._compare.words import UNCOMPRESSED, format_number, format_quantity
+from verify_rates._compare.number_formats import UNCOMPRESSED, format_number, format_quantity
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.canvas import new_figure
@@ -27,7 +27,7 @@ from verify_rates._plots.compare_seconds import (
     problem_in_words,
     tuned_and_modelled,
 )
-from verify_rates._support.plain import no_formula
+from verify_rates._support.plain_data import no_formula
 
 MOST_NETWORKS = 3  # they stand side by side
 BAR_HEIGHT, LINE_HEIGHT, ROW_MARGIN, MARGIN = 0.2, 0.16, 0.42, 0.35  # inches

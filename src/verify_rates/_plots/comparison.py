@@ -14,7 +14,7 @@ import numpy as np
 from verify_rates._arguments.values import PROBLEM, number
 from verify_rates._compare.question import entries
 from verify_rates._compare.question.axes import Axis
-from verify_rates._compare.question.errors import MEASURES
+from verify_rates._compare.question.error_measures import MEASURES
 from verify_rates._compare.question.messages import Messages
 from verify_rates._compare.question.plan import Plan, read_batch_counts
 from verify_rates._compare.question.settings import BATCHES, DELTA, Choice, batches_of, hyper_parameters
@@ -33,7 +33,7 @@ from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import Method, _BuiltIn, _NameOf, get_method
 from verify_rates.solvers.oracle import Oracle
-from verify_rates.theory._letters.units import (
+from verify_rates.theory._notation.units import (
     FLOAT_BYTES,
     bits_per_second,
     seconds,

@@ -12,8 +12,8 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import difference
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import difference
 from verify_rates.errors import UsageError, whole
 from verify_rates.solvers.method import _BuiltIn
 
@@ -24,11 +24,11 @@ with later():
     from verify_rates.solvers import measures
     from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.compressors import get_compressor
-    from verify_rates.theory._choose.planner import problem_constants, steps_needed
-    from verify_rates.theory._choose.ranges import at_the_edge, delays_up_to
-    from verify_rates.theory._letters import units
-    from verify_rates.theory._letters.of_claims import parse
-    from verify_rates.theory._seconds.network import Network
+    from verify_rates.theory._notation import units
+    from verify_rates.theory._notation.claim_parser import parse
+    from verify_rates.theory._planning.planner import problem_constants, steps_needed
+    from verify_rates.theory._planning.ranges import at_the_edge, delays_up_to
+    from verify_rates.theory._time_complexity.step_price import Network
     from verify_rates.theory._timeline import line
     from verify_rates.theory._worst_case import solve
     from verify_rates.theory.claims import claims

@@ -14,9 +14,9 @@ from matplotlib.lines import Line2D
 from verify_rates._plots import canvas
 from verify_rates._plots.advice import advice_figure
 from verify_rates._plots.canvas import new_figure, save
-from verify_rates._support.plain import no_formula
-from verify_rates.theory._choose.options import Decision, Option
-from verify_rates.theory._choose.utilisation import Utilisation
+from verify_rates._support.plain_data import no_formula
+from verify_rates.theory._planning.options import Decision, Option
+from verify_rates.theory._planning.utilisation import Utilisation
 
 MAX_NAMED = 5  # kinds in the legend; the others are grey
 MARKERS = "os^vD"

@@ -12,8 +12,8 @@ from typing import Any
 
 from verify_rates._plots import comparison, data
 from verify_rates._plots.data import Frame
-from verify_rates._support.later import later
-from verify_rates._support.plain import Plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import Plain
 from verify_rates._support.progress import doing, shown
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers.method import Method

@@ -10,11 +10,11 @@ from itertools import pairwise
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import no_formula
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import no_formula
 from verify_rates.theory._timeline.line import TimeLine
 from verify_rates.theory._timeline.networks import AlongTrace
-from verify_rates.theory._timeline.shared import SharedTimeLine
+from verify_rates.theory._timeline.shared_links import SharedTimeLine
 from verify_rates.theory._timeline.tasks.simulate import Event
 
 if TYPE_CHECKING:

@@ -5,9 +5,9 @@ from __future__ import annotations
 from matplotlib.figure import Figure
 
 from verify_rates._plots.canvas import new_figure
-from verify_rates._support.plain import no_formula
-from verify_rates.checks._programs.answer import list_moving
-from verify_rates.checks._programs.searching.findings import Growth
+from verify_rates._support.plain_data import no_formula
+from verify_rates.checks._theorem_functions.answer import list_moving
+from verify_rates.checks._theorem_functions.search.findings import Growth
 
 
 def growth_figure(growth: Growth) -> Figure:

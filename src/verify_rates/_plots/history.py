@@ -9,9 +9,9 @@ from decimal import ROUND_CEILING
 from pathlib import Path
 from typing import TYPE_CHECKING, cast
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import no_formula
-from verify_rates._support.rounded import round_towards
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import no_formula
+from verify_rates._support.significant_digits import round_towards
 from verify_rates.errors import UsageError, found
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
-    from verify_rates._guaranteed.curves import Guarantee
+    from verify_rates._guarantees.curves import Guarantee
     from verify_rates.solvers._engine.history import History
     from verify_rates.theory.claims import Claim
 
@@ -28,7 +28,7 @@ with later():  # the command line imports this file for ``check_format``
     from matplotlib import pyplot, ticker
     from matplotlib.colors import to_hex
 
-    from verify_rates._guaranteed import curves
+    from verify_rates._guarantees import curves
     from verify_rates._plots import canvas, figures, run_seconds
     from verify_rates._plots.one_axes import FigureOfOneAxes
     from verify_rates.theory._lyapunov.schedules import answer as scheduled

@@ -8,7 +8,7 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from verify_rates._plots.canvas import legend, new_axes, save
-from verify_rates._support.plain import no_formula
+from verify_rates._support.plain_data import no_formula
 from verify_rates.theory._worst_case.instances.instance import Instance
 
 FLAT = 1e-3  # share of the largest extent below which points lie on a line

@@ -9,8 +9,8 @@ import numpy as np
 from matplotlib.figure import Figure
 
 from verify_rates._plots.canvas import new_axes, new_figure, save
-from verify_rates.theory._inputs.measured import Fit
-from verify_rates.theory._inputs.traces import Trace
+from verify_rates.theory._measurements.link_fit import Fit
+from verify_rates.theory._measurements.traces import Trace
 
 LINE_COLOUR = "#5577bb"
 OUTAGE_COLOUR = "#d9d9d9"

@@ -13,11 +13,11 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import EngFormatter
 
 from verify_rates._plots.canvas import colour_map, ink_on, new_axes, new_figure, panels, save
-from verify_rates._support.plain import no_formula
+from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import UsageError
-from verify_rates.theory._choose.choice import UNREACHED, Choices
-from verify_rates.theory._choose.ranges import GRID
-from verify_rates.theory._choose.sensitivity import UNITS, Sensitivity
+from verify_rates.theory._planning.choice import UNREACHED, Choices
+from verify_rates.theory._planning.ranges import GRID
+from verify_rates.theory._planning.sensitivity import UNITS, Sensitivity
 
 MOST_TICKS = 4
 MOST_TOLD = 60  # a map with more cells does not print their values

@@ -13,15 +13,15 @@ import numpy as np
 from verify_rates._compare.question.messages import Messages
 from verify_rates.errors import UsageError
 from verify_rates.solvers._engine.history import History, Setup
-from verify_rates.solvers._own import is_own
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.compressors._by_tensor import ByTensor
 from verify_rates.solvers.compressors._two_way import TwoWay
-from verify_rates.theory._letters import units
-from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._notation import units
+from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline.exchange import table
-from verify_rates.theory._timeline.in_letters import entries_of
 from verify_rates.theory._timeline.line import is_simulated, timeline
 from verify_rates.theory._timeline.random_pace import of_each_worker
+from verify_rates.theory._timeline.symbolic_timeline import entries_of
 from verify_rates.theory._timeline.tasks.periods import SOME_STEP
 
 

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, NamedTuple, Protocol, TextIO, cast
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 
 if TYPE_CHECKING:
     from rich.progress import Progress

@@ -25,7 +25,7 @@ from verify_rates.checks.reports._keys import key, reusable
 from verify_rates.checks.reports._store import Store, StoreWarning, write_atomically
 from verify_rates.checks.reports.result import Result
 from verify_rates.errors import UsageError
-from verify_rates.theory._letters.units import seconds as as_seconds
+from verify_rates.theory._notation.units import seconds as as_seconds
 from verify_rates.theory.claims import Claim, claims
 
 SLICE = 2.0  # seconds for one claim before the next choice

@@ -9,12 +9,12 @@ from fnmatch import fnmatchcase
 from functools import partial
 
 from verify_rates._arguments.userfile import load_all
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing
 from verify_rates._support.threads import one_thread
 from verify_rates.checks._base.records import Json, Progress
 from verify_rates.checks._processes import side_by_side
-from verify_rates.checks._programs.theorem import Theorem, collect_theorems, list_functions_of_let
+from verify_rates.checks._theorem_functions.theorem import Theorem, collect_theorems, list_functions_of_let
 from verify_rates.checks.reports._statements import make_result
 from verify_rates.checks.reports.result import Result
 from verify_rates.errors import UsageError
@@ -22,10 +22,10 @@ from verify_rates.theory.claims import Claim, collect
 
 with later():
     from verify_rates.checks._attack_plan import budget
-    from verify_rates.checks._programs.answer import Answer, explain
-    from verify_rates.checks._programs.searching.findings import Finding
-    from verify_rates.checks._programs.searching.schedule import Search
-    from verify_rates.checks._programs.source import read_listings
+    from verify_rates.checks._theorem_functions.answer import Answer, explain
+    from verify_rates.checks._theorem_functions.search.findings import Finding
+    from verify_rates.checks._theorem_functions.search.schedule import Search
+    from verify_rates.checks._theorem_functions.source import read_listings
 
 FULL_SUITE = 6  # times the work
 

@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
 from typing import TypeVar
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.checks.reports._keys import package_digest, versions
 from verify_rates.errors import UsageError
 

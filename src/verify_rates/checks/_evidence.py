@@ -14,39 +14,44 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from verify_rates._support.later import later
-from verify_rates.checks._base.allowance import ADVICE, CUT_SHORT, SECONDS, Allowance, OutOfWork, allowed
-from verify_rates.checks._base.meanings import shared, unused, without_start
+from verify_rates._support.lazy_imports import later
+from verify_rates.checks._base.ambiguous_symbols import shared, unused, without_start
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, judge, kinds_in_words, outcome, undecided
+from verify_rates.checks._base.work_budget import ADVICE, CUT_SHORT, SECONDS, Allowance, OutOfWork, allowed
 from verify_rates.checks._by_runs.formula import check_formula
 from verify_rates.checks._by_runs.small import check as small
 from verify_rates.checks._by_theorem.budget import seconds_for
 from verify_rates.checks.reports._first_verdict import announce
 from verify_rates.checks.reports.result import Result
 from verify_rates.errors import UsageError
-from verify_rates.solvers._own import blamed
+from verify_rates.solvers._user_errors import blamed
 from verify_rates.theory.claims import COVERS, Claim, claims
 
 with later():  # a stored result needs none of these
-    from verify_rates.checks._attacks.chosen import at_chosen_points, chosen_points, on_faces, with_chosen_letters
+    from verify_rates.checks._attacks.default_points import (
+        at_chosen_points,
+        chosen_points,
+        on_faces,
+        with_chosen_letters,
+    )
     from verify_rates.checks._attacks.orders import check_order
-    from verify_rates.checks._attacks.quantified.check import answer_of, check_quantified, is_quantified
-    from verify_rates.checks._attacks.varied import why_no_pass
+    from verify_rates.checks._attacks.quantifiers.check import answer_of, check_quantified, is_quantified
+    from verify_rates.checks._attacks.tested_symbols import why_no_pass
     from verify_rates.checks._base import control
-    from verify_rates.checks._base.ignored import letters_in_texts
+    from verify_rates.checks._base.ignored_symbols import letters_in_texts
     from verify_rates.checks._base.points import check_names, check_points
     from verify_rates.checks._base.ties import require_ties
-    from verify_rates.checks._beyond_the_search import why_undecided
     from verify_rates.checks._by_runs.moments import check_moments
     from verify_rates.checks._by_runs.runs import check_run, may_be_negative, with_data
     from verify_rates.checks._by_runs.search import check_family
     from verify_rates.checks._by_theorem.scope import Source, kept_of, scope_of
-    from verify_rates.checks._by_theorem.tuned import scope_when_tuned
-    from verify_rates.checks._by_worst_case import exact
+    from verify_rates.checks._by_theorem.step_size_existence import scope_when_tuned
+    from verify_rates.checks._by_worst_case import exact_evidence
     from verify_rates.checks._by_worst_case.every_n import for_every_n
     from verify_rates.checks._by_worst_case.guard import beside_runs
     from verify_rates.checks._missing_assumption import missing_assumption
+    from verify_rates.checks._search_limits import why_undecided
 
 
 @dataclass(frozen=True)
@@ -194,7 +199,10 @@ def evidence(claim: Claim, suite: Suite, seed: int = 0, data: str | Path | None 
     if claim.chooses_points:
         return at_chosen_points(claim, seed)
     of_a_user = claims().get(claim.id) != claim
-    checks = [for_every_n(claim, point, exact.check_worst_case(claim, point, guard=of_a_user)) for point in claim.grid]
+    checks = [
+        for_every_n(claim, point, exact_evidence.check_worst_case(claim, point, guard=of_a_user))
+        for point in claim.grid
+    ]
     checks += [check_run(claim, with_data(run, data), seed=seed, trials=suite.trials) for run in claim.runs]
     checks += filter(None, (check_moments(claim, run, seed=seed) for run in claim.runs))
     for family in claim.families:

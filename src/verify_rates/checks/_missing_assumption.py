@@ -7,15 +7,15 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from verify_rates.checks._attacks.growth.formulas import symbols_used_by
-from verify_rates.checks._attacks.reading import HETEROGENEITY
+from verify_rates.checks._attacks.order_semantics import HETEROGENEITY
 from verify_rates.checks._base.arithmetic import hides_a_constant, names_in
 from verify_rates.checks._base.pieces.problem import Small
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import PASSES, Check, judge
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters.own import WHOLE_ROUNDS, Texts
-from verify_rates.theory._letters.printed import ACCURACY
+from verify_rates.theory._notation.paper_notation import WHOLE_ROUNDS, Texts
+from verify_rates.theory._notation.printed_theorem import ACCURACY
 from verify_rates.theory._quadratic.parabolas import Parabolas
 from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory.claims import Claim, Point

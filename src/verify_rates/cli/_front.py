@@ -17,18 +17,18 @@ import click
 
 from verify_rates import __version__
 from verify_rates._arguments.userfile import loaded
-from verify_rates._support.ignored import as_sentences
-from verify_rates._support.later import later
+from verify_rates._support.ignored_warning import as_sentences
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import memory
 from verify_rates.cli._common.help import HELP_ALL, shows_all
 from verify_rates.cli._common.options import Output
 from verify_rates.cli._common.output import outlasting_the_reader, say
-from verify_rates.cli._common.waiting import waiting
+from verify_rates.cli._common.status_line import waiting
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers.method import methods
 
 with later():
-    from verify_rates.solvers._own import fault
+    from verify_rates.solvers._user_errors import fault
 
 INTERNAL_ERROR, USAGE, INTERRUPTED, BROKEN_PIPE = 3, 2, 130, 141
 EXIT_CODES = """Exit codes: 0 all verdicts are as expected, 1 a verdict is not, 2 wrong input, 3 internal error, \

@@ -14,6 +14,7 @@ from importlib.machinery import ModuleSpec, PathFinder
 from types import ModuleType
 from typing import Any, TypeVar
 
+from verify_rates.compat import _former_paths
 from verify_rates.compat.former_constants import FORMER_CONSTANTS
 
 # A folder -> its parts that have gained an underscore.  The names inside such a part have lost theirs.
@@ -294,7 +295,21 @@ def _marked(module: str) -> str:
 
 
 _NEXT_NAME = {_marked(old): _marked(new) for old, new in RENAMED.items()}
-_WITH_FORMER_PARTS = {*_MADE_PRIVATE, "proofs_check"}
+_NEXT_NAME |= {
+    f"{folder}.{pair.partition('=')[0]}": f"{folder}.{pair.partition('=')[2]}"
+    for folder, pairs in _former_paths.FILES.items()
+    for pair in pairs.split()
+}
+# ``from old.folder import old_file`` looks for the file under the folder's present name.
+_FORMER_FOLDERS = {new: old for old, new in _former_paths.FOLDERS.items()}
+
+
+def _in_folder(module: str, folders: Mapping[str, str]) -> str:
+    """The name of a module after its folder has been renamed."""
+    for old, new in folders.items():
+        if f"{module}.".startswith(f"{old}."):
+            return new + module.removeprefix(old)
+    return module
 
 
 @cache
@@ -304,10 +319,13 @@ def _today(module: str) -> str:
     >>> _today("verify_rates.theory.worst_case.cones"), _today("errors")
     ('theory._sdp.cones', 'errors')
     """
-    name = _marked(module.removeprefix(PACKAGE))
+    name = _marked(_in_folder(module.removeprefix(PACKAGE), _FORMER_FOLDERS))
     while name in _NEXT_NAME:
         name = _NEXT_NAME[name]
-    return name
+    return _in_folder(name, _former_paths.FOLDERS)
+
+
+_WITH_FORMER_PARTS = {*_MADE_PRIVATE, "proofs_check", *map(_today, _former_paths.FILES)}
 
 
 def _entries(table: Mapping[str, _Entry], module: str) -> list[_Entry]:

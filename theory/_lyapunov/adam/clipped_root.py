@@ -19,9 +19,9 @@ from fractions import Fraction
 from typing import Annotated, NamedTuple, NoReturn, cast
 
 from verify_rates.errors import Nonlinear
-from verify_rates.solvers._operators.built_in import root_above
-from verify_rates.solvers._traced.graph import NUMBER, TIME, Graph, Hyper, Path, State, interpret
-from verify_rates.solvers._traced.program import Program
+from verify_rates.solvers._operators.builtin_operators import root_above
+from verify_rates.solvers._tracing.graph import NUMBER, TIME, Graph, Hyper, Path, State, interpret
+from verify_rates.solvers._tracing.program import Program
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import World
 from verify_rates.theory._lyapunov.adam.laws import made_of_squares

@@ -20,7 +20,7 @@ from fractions import Fraction
 from typing import NamedTuple, NoReturn
 
 from verify_rates.errors import Nonlinear
-from verify_rates.solvers._traced.graph import NUMBER, TIME, Graph, Node, Path
+from verify_rates.solvers._tracing.graph import NUMBER, TIME, Graph, Node, Path
 
 HALF = Fraction(1, 2)
 ONE_EPS = "add one constant eps to the root"

@@ -22,8 +22,8 @@ from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple, cast
 
-from verify_rates.solvers._traced.clock import clock_of
-from verify_rates.solvers._traced.graph import Graph, Hyper, State, interpret
+from verify_rates.solvers._tracing.graph import Graph, Hyper, State, interpret
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import World
 from verify_rates.theory._lyapunov.adam.corrections import Correction, Uncorrected, combined, refuse, uncorrected

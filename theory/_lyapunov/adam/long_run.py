@@ -8,7 +8,7 @@
 ``u^2 - C - M (a - m)^2/K^2`` add up to at most ``R = C/(1 - theta) (log(K^2/e^2) + 2)``.  So a *reserve* that starts at
 R, pays these terms and never holds more than R does not run out. It is ``R p^2``, where p has entries in [0, 1].
 
-The checker's ``steps/squares.py`` proves both facts, and tests that a certificate uses them rightly.
+The checker's ``steps/adam_quotient.py`` proves both facts, and tests that a certificate uses them rightly.
 A field starts at 0, so the two fields hold ``1 - k`` and ``1 - p``.
 
 Here ``u = m/(sqrt(v) + eps)``, entry by entry.  The momentum m has the memory beta, and the squares v have theta.  a is

@@ -15,7 +15,7 @@ bounds its entries by ``most``.  For ``m+ = beta m + (1 - beta) g`` and ``beta^2
 ``with_moments`` finds the fields of squares, and returns the new method.  In each step, ``_StepOfMoments.fields`` runs
 the user's step through ``laws.py``.  ``_halves`` moves a and z, and ``_new_quotient`` makes the operator, with the
 bound from ``_largest_square``.  ``kept_squares`` lists the new fields for a certificate, which the checker's
-``steps/squares.py`` tests again.
+``steps/adam_quotient.py`` tests again.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from fractions import Fraction
 from functools import cached_property
 from typing import Annotated, NamedTuple
 
-from verify_rates.solvers._operators.built_in import (
+from verify_rates.solvers._operators.builtin_operators import (
     AdamQuotient,
     CorrectedQuotient,
     FadingQuotient,
@@ -36,9 +36,9 @@ from verify_rates.solvers._operators.built_in import (
     RunningSpread,
     root_above,
 )
-from verify_rates.solvers._traced.clock import clock_of
-from verify_rates.solvers._traced.graph import Hyper, Path, State
-from verify_rates.solvers._traced.program import Program
+from verify_rates.solvers._tracing.graph import Hyper, Path, State
+from verify_rates.solvers._tracing.program import Program
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, World
 from verify_rates.theory._lyapunov.adam.clipped_root import clips_squares, without_squares

@@ -8,7 +8,7 @@ solutions at a few parameter values.  ``../prove_theorem/`` finds their constant
 Each parameter is a function of a *normalised value* u in (0, 1], where u near 0 is the hard case: ``delta = u``,
 ``beta = 1 - u``, ``n = 1/u``.  D is the initial error, which is F0 = f(x_0) - inf f for nonconvex functions.
 
-``stages.py`` is the entry, and ``clock.py`` divides the time among its stages.
+``stages.py`` is the entry, and ``time_budget.py`` divides the time among its stages.
 
 What the theorem is about:
 

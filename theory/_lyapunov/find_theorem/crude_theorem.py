@@ -18,12 +18,12 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock
 from verify_rates.theory._lyapunov.find_theorem.floor_fit import BoundPart, BoundTerm
 from verify_rates.theory._lyapunov.find_theorem.order_gaps import round_at
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, make_conjecture, try_to_prove
 from verify_rates.theory._lyapunov.find_theorem.step_limit import StepLimit, StepSizeSearch
 from verify_rates.theory._lyapunov.find_theorem.template import Template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock
 from verify_rates.theory._lyapunov.proof.rate_on_quadratics import Quadratics
 from verify_rates.theory._lyapunov.prove_theorem.matrices import ALL_FEATURES, STATE_ONLY
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof

@@ -17,13 +17,13 @@ from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._formulas.field import OutOfTime
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.theory._closed_forms.field import OutOfTime
 from verify_rates.theory._lyapunov.find_theorem.parameters import DRIFT_FACTOR
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, conjecture_and_prove, weights_local_steps
 from verify_rates.theory._lyapunov.find_theorem.template import Template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock, Stage
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof, Parameter
-from verify_rates.theory._lyapunov.rounds.summed import summed_question
+from verify_rates.theory._lyapunov.rounds.summed_round import summed_question
 from verify_rates.theory._symbolic.vectors.algebra import ONE
 
 DRIFT = Parameter(DRIFT_FACTOR)  # at least 1 - 1/H

@@ -14,11 +14,11 @@ from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._formulas.field import OutOfTime
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.theory._closed_forms.field import OutOfTime
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, conjecture_and_prove
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock, Stage
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
-from verify_rates.theory._symbolic.reachable.reach import period
+from verify_rates.theory._symbolic.reachable.invariants import period
 from verify_rates.theory._worst_case.question import Question
 
 VALUES = {"H": (2, 4, 8), "tau": (1, 2, 4)}

@@ -35,7 +35,7 @@ from verify_rates.theory._lyapunov.find_theorem.step_limit import G2_FLOOR, LOOS
 from verify_rates.theory._lyapunov.find_theorem.template import GAMMA, HETEROGENEITY, Template
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
-from verify_rates.theory._lyapunov.prove_theorem.linear import Role, Unknown
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import Role, Unknown
 from verify_rates.theory._lyapunov.prove_theorem.matrices import ProofForm
 from verify_rates.theory._lyapunov.prove_theorem.parametric_sdp import LOOSENESS, Centre, ParametricSDP, dyadic
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Exponents

@@ -26,12 +26,12 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._formulas.field import OutOfTime
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.theory._closed_forms.field import OutOfTime
 from verify_rates.theory._lyapunov.find_theorem.floor_fit import DEFAULT_GUESS, BoundPart, BoundTerm
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, make_conjecture, try_to_prove
 from verify_rates.theory._lyapunov.find_theorem.step_limit import StepSizeSearch, rays, round_doubled
 from verify_rates.theory._lyapunov.find_theorem.template import HETEROGENEITY, MU
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock, Stage
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof, Parameter
 from verify_rates.theory._symbolic.scripts.script import SAMPLES, Word

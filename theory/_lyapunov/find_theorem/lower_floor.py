@@ -21,8 +21,7 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._formulas.field import OutOfTime
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.theory._closed_forms.field import OutOfTime
 from verify_rates.theory._lyapunov.find_theorem.floor_fit import (
     BoundPart,
     BoundTerm,
@@ -35,6 +34,7 @@ from verify_rates.theory._lyapunov.find_theorem.order_gaps import find_gap_in_fl
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, make_conjecture, try_to_prove
 from verify_rates.theory._lyapunov.find_theorem.step_limit import StepLimit, StepSizeSearch
 from verify_rates.theory._lyapunov.find_theorem.template import Template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock, Stage
 from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
 from verify_rates.theory._lyapunov.prove_theorem.matrices import ALL_FEATURES
 from verify_rates.theory._lyapunov.prove_theorem.parametric_sdp import ParametricSDP

@@ -26,8 +26,7 @@ from dataclasses import dataclass, field, replace
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._formulas.field import OutOfTime
-from verify_rates.theory._lyapunov.find_theorem.clock import GAVE_UP, Clock
+from verify_rates.theory._closed_forms.field import OutOfTime
 from verify_rates.theory._lyapunov.find_theorem.crude_theorem import prove_crude_theorem, require_stable_short_steps
 from verify_rates.theory._lyapunov.find_theorem.parameters import (
     MAX_PARAMETERS,
@@ -41,6 +40,7 @@ from verify_rates.theory._lyapunov.find_theorem.parameters import (
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, conjecture, conjecture_for_limit, try_to_prove
 from verify_rates.theory._lyapunov.find_theorem.step_limit import StepLimit
 from verify_rates.theory._lyapunov.find_theorem.template import Template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import GAVE_UP, Clock
 from verify_rates.theory._lyapunov.find_theorem.two_memories import prove_with_limit_per_memory, stores_noise
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof

@@ -19,11 +19,11 @@ import sympy as sp
 
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._writers.theorems import Data, Refused, certificate_of, is_weighted
-from verify_rates.theory._formulas.field import OutOfTime
-from verify_rates.theory._lyapunov.find_theorem.clock import GAVE_UP, Clock
+from verify_rates.theory._closed_forms.field import OutOfTime
 from verify_rates.theory._lyapunov.find_theorem.floor_fit import BoundTerm, fit_terms, make_statement
 from verify_rates.theory._lyapunov.find_theorem.step_limit import StepLimit, StepSizeSearch
 from verify_rates.theory._lyapunov.find_theorem.template import Template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import GAVE_UP, Clock
 from verify_rates.theory._lyapunov.prove_theorem.matrices import ALL_FEATURES
 from verify_rates.theory._lyapunov.prove_theorem.proof import ParametricProof
 from verify_rates.theory._lyapunov.prove_theorem.prover import try_all_forms

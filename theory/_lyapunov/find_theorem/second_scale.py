@@ -19,8 +19,8 @@ from dataclasses import replace
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._operators.built_in import OnBall, Polar
-from verify_rates.solvers._operators.declared import BuiltIn, Operator
+from verify_rates.solvers._operators.builtin_operators import OnBall, Polar
+from verify_rates.solvers._operators.declaration import BuiltIn, Operator
 from verify_rates.solvers._operators.measures import at_threshold
 from verify_rates.theory._lyapunov.find_theorem.parameters import RESERVED
 from verify_rates.theory._lyapunov.find_theorem.step_sizes import tie_step_sizes

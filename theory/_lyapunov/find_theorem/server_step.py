@@ -19,8 +19,7 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory._formulas.field import OutOfTime
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.theory._closed_forms.field import OutOfTime
 from verify_rates.theory._lyapunov.find_theorem.parameters import MAX_PARAMETERS, RESERVED, TOO_MANY
 from verify_rates.theory._lyapunov.find_theorem.search import (
     Finding,
@@ -29,6 +28,7 @@ from verify_rates.theory._lyapunov.find_theorem.search import (
     try_to_prove,
 )
 from verify_rates.theory._lyapunov.find_theorem.template import Template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock, Stage
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof, Parameter, Range
 
 

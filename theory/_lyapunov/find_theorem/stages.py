@@ -10,7 +10,7 @@ The ``Question`` is a method with the user's numbers and a class of problems.  T
 4. If H or tau has kept its value, the same theorem is proved at other values of it.
 5. A step size of the server becomes a parameter (``server_step.py``).
 6. The constants are improved (``constants.py``).
-7. Last, terms get factors such as 1 - delta, so that they vanish with their cause (``vanishing.py``).
+7. Last, terms get factors such as 1 - delta, so that they vanish with their cause (``vanishing_terms.py``).
 
 Each stage after the second returns the theorem that it was given, unless it has proved a better one.  To *widen* a
 theorem is to give it more parameters, and to *sharpen* it is stage 3.  A ``Template`` is a choice of the parameters.  A
@@ -27,8 +27,7 @@ from functools import partial
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._unused import unused_parts
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.solvers._unused_arguments import unused_parts
 from verify_rates.theory._lyapunov.find_theorem.constants import improve_constants
 from verify_rates.theory._lyapunov.find_theorem.every_h import add_drift_factor, sum_local_steps
 from verify_rates.theory._lyapunov.find_theorem.fixed_integers import (
@@ -44,7 +43,8 @@ from verify_rates.theory._lyapunov.find_theorem.search import Finding
 from verify_rates.theory._lyapunov.find_theorem.second_scale import set_scales
 from verify_rates.theory._lyapunov.find_theorem.server_step import add_server_step
 from verify_rates.theory._lyapunov.find_theorem.template import Template
-from verify_rates.theory._lyapunov.find_theorem.vanishing import add_vanishing_factors
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock, Stage
+from verify_rates.theory._lyapunov.find_theorem.vanishing_terms import add_vanishing_factors
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.barrier import load_solver
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof

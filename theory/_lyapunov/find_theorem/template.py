@@ -21,8 +21,8 @@ from functools import cached_property
 
 import sympy as sp
 
-from verify_rates.proofs_check._writers.stating import Unscaled as Unscaled
-from verify_rates.proofs_check._writers.stating import units_of
+from verify_rates.proofs_check._writers.theorem_fields import Unscaled as Unscaled
+from verify_rates.proofs_check._writers.theorem_fields import units_of
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
 from verify_rates.theory._lyapunov.prove_theorem.parametric_round import ParametricRound

@@ -23,12 +23,12 @@ from dataclasses import replace
 import numpy as np
 import sympy as sp
 
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock
 from verify_rates.theory._lyapunov.find_theorem.floor_fit import BoundTerm, Steps, fit_terms
 from verify_rates.theory._lyapunov.find_theorem.posynomial import fit_posynomial
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, make_conjecture, try_to_prove
 from verify_rates.theory._lyapunov.find_theorem.step_limit import StepLimit, StepSizeSearch, constant_with_margin
 from verify_rates.theory._lyapunov.find_theorem.template import Template
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
 from verify_rates.theory._symbolic.scripts.random_round import Letter
 

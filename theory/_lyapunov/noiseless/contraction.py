@@ -5,7 +5,7 @@ state, the mixed fields, and the gradients at the iterates, each less its value 
 functions, the gradients and values are those that the next step asks for.  Means and deviations over the workers have
 their own P.  For gradient descent with gamma = 1/L, ``V = |x - x*|^2`` gives ``q = (1 - mu/L)^2``.
 
-``best_contraction`` hands a round of many local steps to ``../long/``, which proves a *chain* of one inequality for
+``best_contraction`` hands a round of many local steps to ``../long_rounds/``, which proves a *chain* of one inequality for
 each step.  Any other round must leave the fixed point in place (``_searched``).  ``_narrowest`` takes a lower bound
 from quadratics, and an upper bound from ``proved_factor.py``.  The answer carries a :class:`Rate` where the prover of
 rates proves the factor in fractions.  Otherwise a worst case in doubles has verified it.
@@ -22,31 +22,31 @@ from typing import Any, Self
 
 import numpy as np
 
-from verify_rates._support.later import later
-from verify_rates.theory._letters.told import interval
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._lyapunov.answers import LyapunovAnswer, Status
-from verify_rates.theory._lyapunov.long.long_bounds import LongBounds
-from verify_rates.theory._lyapunov.long.long_contraction import LongContraction, long_contraction
+from verify_rates.theory._lyapunov.long_rounds.long_bounds import LongBounds
+from verify_rates.theory._lyapunov.long_rounds.long_contraction import LongContraction, long_contraction
 from verify_rates.theory._lyapunov.noiseless.proved_factor import proved_factor
-from verify_rates.theory._lyapunov.numerical.lower_end import slowest_of_quadratics
+from verify_rates.theory._lyapunov.numerical.lower_bounds import slowest_of_quadratics
 from verify_rates.theory._lyapunov.numerical.programs import (
     MAX_ROUND_STEPS,
     Round,
     features_of,
     pose,
 )
-from verify_rates.theory._lyapunov.numerical.verified import narrowest
+from verify_rates.theory._lyapunov.numerical.verified_contraction import narrowest
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate_answer import rate_of
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._lyapunov.rounds.rounding import at_least
-from verify_rates.theory._sdp.verify import ROUNDING
+from verify_rates.theory._notation.result_base import interval
+from verify_rates.theory._sdp.verified_bounds import ROUNDING
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.interpreters.steps import run
 from verify_rates.theory._symbolic.interpreters.worlds import world_of
 from verify_rates.theory._symbolic.reachable.features import Lyapunov
-from verify_rates.theory._symbolic.reachable.reach import Reach
+from verify_rates.theory._symbolic.reachable.invariants import Reach
 from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._typeset.text import Latex
 from verify_rates.theory._typeset.theorems import contraction_theorem, require_bound
@@ -54,7 +54,7 @@ from verify_rates.theory._worst_case.question import Question
 from verify_rates.theory._worst_case.result import WorstCase
 
 with later():
-    from verify_rates.theory._formulas.formula import Ends, Formula, formula_of
+    from verify_rates.theory._closed_forms.formula import Ends, Formula, formula_of
 
 
 ROUGH_ACCURACY = 1e-3  # of a worst case that only has to be finite

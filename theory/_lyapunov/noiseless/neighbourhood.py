@@ -25,16 +25,16 @@ import numpy as np
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.words import grad, mean, optimum, spread, sqnorm
-from verify_rates.theory._letters.told import ACCEPTED
 from verify_rates.theory._lyapunov.answers import LyapunovAnswer, Status
 from verify_rates.theory._lyapunov.noiseless.contraction import Contraction, contraction_of
-from verify_rates.theory._lyapunov.noiseless.named import NamedBounds, named_bounds
+from verify_rates.theory._lyapunov.noiseless.named_features import NamedBounds, named_bounds
 from verify_rates.theory._lyapunov.numerical.programs import Posed, Round, features_of, pose
 from verify_rates.theory._lyapunov.proof.rate_choice import FACTOR_DIGITS, LEAST_START_WEIGHT
 from verify_rates.theory._lyapunov.proof.rate_program import Proof
 from verify_rates.theory._lyapunov.rate_answer import rate_of
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._lyapunov.rounds.rounding import at_least, printed, printed_factor
+from verify_rates.theory._notation.result_base import ACCEPTED
 from verify_rates.theory._sdp.search import Inequality
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.interpreters.steps import at_exact

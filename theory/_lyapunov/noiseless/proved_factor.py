@@ -1,7 +1,7 @@
 """The factor q in ``V(after a round) <= q V(before)``, proved in fractions by the prover of rates.
 
 No Lyapunov function V beats the slowest quadratic, and often some V attains its factor.  So ``proved_factor`` tries
-that first.  If it fails, the search in doubles proposes a factor (``../numerical/verified.py``), and its answer stands
+that first.  If it fails, the search in doubles proposes a factor (``../numerical/verified_contraction.py``), and its answer stands
 where the prover fails again.
 
 A proof in fractions needs a little room.  ``_Prover.proved`` raises q by about ``min(1e-9 q, 1e-6 (1 - q))``, which is
@@ -14,15 +14,15 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 
-from verify_rates.theory._letters.told import ACCEPTED
 from verify_rates.theory._lyapunov.answers import Status
-from verify_rates.theory._lyapunov.noiseless.named import NamedBounds, named_bounds
+from verify_rates.theory._lyapunov.noiseless.named_features import NamedBounds, named_bounds
 from verify_rates.theory._lyapunov.numerical.descent import bounds_measure
 from verify_rates.theory._lyapunov.numerical.programs import Posed, Round
-from verify_rates.theory._lyapunov.numerical.verified import REACHED, Attempt, described, narrowest
+from verify_rates.theory._lyapunov.numerical.verified_contraction import REACHED, Attempt, described, narrowest
 from verify_rates.theory._lyapunov.rate_answer import rate_of
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._lyapunov.rounds.rounding import MAX_DIGITS, printed
+from verify_rates.theory._notation.result_base import ACCEPTED
 from verify_rates.theory._sdp.cone_program import DEFAULT_SOLVER
 
 # A strictly feasible proof needs a slower factor: by this share of the factor, or of the progress if that is less.

@@ -33,11 +33,11 @@ from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.interpreters.steps import at_exact, run
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.reachable.features import Features, Lyapunov
-from verify_rates.theory._symbolic.reachable.reach import first_state
+from verify_rates.theory._symbolic.reachable.invariants import first_state
 from verify_rates.theory._symbolic.vectors.algebra import Form, Vec
 from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._symbolic.vectors.records import Hyper, PlainData, State
-from verify_rates.theory._worst_case.of_calls import told_of_calls
+from verify_rates.theory._worst_case.call_assumptions import told_of_calls
 from verify_rates.theory._worst_case.result import WorstCase
 
 SUMMED = ("function_gap", "grad_norm", "distance", "residual")  # the proof needs a measure that is never negative

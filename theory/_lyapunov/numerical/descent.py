@@ -28,7 +28,7 @@ from verify_rates.theory._sdp.cones import SQRT2, off_diagonal, smat
 from verify_rates.theory._sdp.conic import in_basis
 from verify_rates.theory._sdp.rows import RowKind
 from verify_rates.theory._sdp.search import Inequality, Search
-from verify_rates.theory._sdp.verify import upper
+from verify_rates.theory._sdp.verified_bounds import upper
 
 GAIN = 1e-8  # the search stops when it gains less than this, relatively
 ROUGH_GAIN = 1e-7  # the same over banded matrices

@@ -25,7 +25,7 @@ from scipy.linalg import null_space
 from scipy.optimize import linprog
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._kinds import check_kinds
+from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import UNBIASED
 from verify_rates.theory._lyapunov.rounds.round_question import round_question
@@ -33,28 +33,28 @@ from verify_rates.theory._sdp.cone_program import DEFAULT_SOLVER
 from verify_rates.theory._sdp.cones import smat, triangle
 from verify_rates.theory._sdp.conic import Conic
 from verify_rates.theory._sdp.search import Choice, Inequality, Search
-from verify_rates.theory._symbolic.assemble import assemble
+from verify_rates.theory._symbolic.assembly import assemble
 from verify_rates.theory._symbolic.assumptions.classes import FunctionClass, get_class
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.setting import Setting
 from verify_rates.theory._symbolic.interior import interior_point
-from verify_rates.theory._symbolic.interpreters.grouped import told
 from verify_rates.theory._symbolic.interpreters.steps import at_exact, branches, field_units
+from verify_rates.theory._symbolic.interpreters.worker_groups import told
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.interpreters.worlds import world_of
-from verify_rates.theory._symbolic.reachable.ahead import steps_ahead
 from verify_rates.theory._symbolic.reachable.features import Features, Lyapunov, collect
-from verify_rates.theory._symbolic.reachable.reach import Reach, outputs, reach
+from verify_rates.theory._symbolic.reachable.invariants import Reach, outputs, reach
+from verify_rates.theory._symbolic.reachable.lookahead import steps_ahead
 from verify_rates.theory._symbolic.vectors.algebra import Form
 from verify_rates.theory._symbolic.vectors.records import Hyper, PlainData, State
 from verify_rates.theory._worst_case.answer import answer_of
-from verify_rates.theory._worst_case.ends import ends_of
-from verify_rates.theory._worst_case.of_calls import told_of_calls
+from verify_rates.theory._worst_case.call_assumptions import told_of_calls
 from verify_rates.theory._worst_case.program import program_of
 from verify_rates.theory._worst_case.question import Question
 from verify_rates.theory._worst_case.result import WorstCase
 from verify_rates.theory._worst_case.solution import solution_of
 from verify_rates.theory._worst_case.symbols import symbols_of
+from verify_rates.theory._worst_case.two_bounds import ends_of
 
 # A normalised V is at least this share of the controlled measure, so that it says something about the iterates.  The
 # shares are tried in turn until the ends agree.  They lie far above the solver's error of 1e-10.

@@ -35,11 +35,11 @@ from typing import NamedTuple, cast
 import numpy as np
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._lyapunov.proof.forced import with_forced_flats
+from verify_rates.theory._lyapunov.proof.forced_zeros import with_forced_flats
 from verify_rates.theory._lyapunov.proof.rate_inequality import RateInequality
-from verify_rates.theory._lyapunov.rounds.in_flight import DISCOUNT, InFlight
+from verify_rates.theory._lyapunov.rounds.queue_sums import DISCOUNT, InFlight
 from verify_rates.theory._lyapunov.rounds.scripted_round import Outcome, ScriptedRound
-from verify_rates.theory._lyapunov.rounds.summed import inside_script
+from verify_rates.theory._lyapunov.rounds.summed_round import inside_script
 from verify_rates.theory._sdp.interior_choice import interior_choice
 from verify_rates.theory._sdp.search import Search
 from verify_rates.theory._symbolic.scripts.classes import is_smooth

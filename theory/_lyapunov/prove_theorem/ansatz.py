@@ -41,7 +41,7 @@ import numpy as np
 from flint import fmpq, fmpq_mat
 from scipy import sparse
 
-from verify_rates.theory._formulas.field import check_time
+from verify_rates.theory._closed_forms.field import check_time
 from verify_rates.theory._lyapunov.proof.rate_inequality import _semidefinite
 from verify_rates.theory._lyapunov.prove_theorem.barrier import (
     Blocks,
@@ -51,7 +51,7 @@ from verify_rates.theory._lyapunov.prove_theorem.barrier import (
     triangle_size,
 )
 from verify_rates.theory._lyapunov.prove_theorem.complexity import mean_powers
-from verify_rates.theory._lyapunov.prove_theorem.linear import (
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import (
     UNIT,
     Entries,
     LinearForm,

@@ -24,9 +24,9 @@ import numpy as np
 from scipy import sparse
 from scipy.linalg import blas, lapack, qr
 
-from verify_rates._support.later import later
-from verify_rates.theory._formulas import work
-from verify_rates.theory._formulas.field import check_time
+from verify_rates._support.lazy_imports import later
+from verify_rates.theory._closed_forms import work_budget
+from verify_rates.theory._closed_forms.field import check_time
 
 with later():
     from verify_rates.theory._lyapunov.prove_theorem import blocks
@@ -159,7 +159,7 @@ class _NewtonSystem:
         self.padded_eigenvalues = point.eigenvalues
         self.eigenvalues = point.eigenvalues[program.is_used]
         self.scaled = program.scale(point.scalings)
-        work.count(work.NEWTON_STEP + work.SCALED_ENTRY * self.scaled.size)
+        work_budget.count(work_budget.NEWTON_STEP + work_budget.SCALED_ENTRY * self.scaled.size)
 
         self.slacks = program.from_diagonals(self.eigenvalues)  # and also the duals
         self.gap = float(self.eigenvalues @ self.eigenvalues)
@@ -322,5 +322,5 @@ def interior_point(
 @cache
 def load_solver() -> None:
     """Solve a tiny program.  The first use on a machine compiles the loops, which must not cost a search its time."""
-    with work.uncounted():
+    with work_budget.uncounted():
         interior_point(Blocks([1], sparse.csr_array([[1.0, 1.0]])), cost=np.ones(1))

@@ -20,7 +20,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 
 ROOT_TWO = math.sqrt(2)
 MAX_HALVINGS = 60  # of a step length; after so many, it counts as 0

@@ -17,12 +17,12 @@ from collections.abc import Iterator
 from fractions import Fraction
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.graph import Graph, Path
-from verify_rates.solvers._traced.measure import TracedMeasure, _exact_paths
+from verify_rates.solvers._tracing.graph import Graph, Path
+from verify_rates.solvers._tracing.measure import TracedMeasure, _exact_paths
 from verify_rates.solvers.measures import get_measure
 from verify_rates.theory._lyapunov.prove_theorem.scalars import RationalFunction, Scalar, sign, value_at
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._lyapunov.rounds.summed import two_paths
+from verify_rates.theory._lyapunov.rounds.summed_round import two_paths
 from verify_rates.theory._symbolic.interpreters.steps import at_exact
 from verify_rates.theory._symbolic.vectors.algebra import ONE
 from verify_rates.theory._worst_case.question import Question

@@ -35,7 +35,7 @@ import sympy as sp
 
 from verify_rates.theory._lyapunov.proof.rate_program import RateProgram, Shape, Take
 from verify_rates.theory._lyapunov.prove_theorem.branches import branch_conditions
-from verify_rates.theory._lyapunov.prove_theorem.linear import divides
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import divides
 from verify_rates.theory._lyapunov.prove_theorem.parametric_round import ParametricRound
 from verify_rates.theory._lyapunov.prove_theorem.sample import ParametricSample, SampleWithAbsentWorkers
 from verify_rates.theory._lyapunov.prove_theorem.scalars import (

@@ -26,7 +26,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 import numpy as np
 from flint import fmpq
 
-from verify_rates.theory._lyapunov.prove_theorem.linear import invert, multiply
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import invert, multiply
 from verify_rates.theory._lyapunov.prove_theorem.matrices import Functional
 from verify_rates.theory._lyapunov.prove_theorem.pieces import MatrixPiece
 

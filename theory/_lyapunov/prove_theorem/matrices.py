@@ -26,10 +26,10 @@ from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from typing import NamedTuple
 
-from verify_rates.theory._formulas.field import check_time
+from verify_rates.theory._closed_forms.field import check_time
 from verify_rates.theory._lyapunov.proof.rate_inequality import EVERY_BLOCK, RateInequality
 from verify_rates.theory._lyapunov.proof.rate_program import RateProgram, Take
-from verify_rates.theory._lyapunov.prove_theorem.linear import UNIT, Entries, LinearForm, Role, Unknown
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import UNIT, Entries, LinearForm, Role, Unknown
 from verify_rates.theory._lyapunov.prove_theorem.scalars import (
     Laurent,
     RationalFunction,

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Mapping
 
-from verify_rates.theory._lyapunov.prove_theorem.linear import LinearForm, Role, add_product
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import LinearForm, Role, add_product
 from verify_rates.theory._lyapunov.prove_theorem.matrices import Functional, Matrix, ParametricProgram
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Laurent, Scalar, common_denominator, to_laurent
 from verify_rates.theory._lyapunov.rounds.offsets import held_offsets

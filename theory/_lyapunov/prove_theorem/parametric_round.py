@@ -24,8 +24,8 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property
 
-from verify_rates.solvers._operators.built_in import Normalise, OnBall, Polar, Sign, Vote
-from verify_rates.solvers._operators.declared import Operator
+from verify_rates.solvers._operators.builtin_operators import Normalise, OnBall, Polar, Sign, Vote
+from verify_rates.solvers._operators.declaration import Operator
 from verify_rates.theory._lyapunov.prove_theorem.sample import ParametricSample
 from verify_rates.theory._lyapunov.prove_theorem.scalars import RationalFunction, Scalar, vanishing_factor
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound, Spans

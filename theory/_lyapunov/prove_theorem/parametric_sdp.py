@@ -37,7 +37,7 @@ import numpy as np
 from flint import fmpq
 from scipy import sparse
 
-from verify_rates.theory._formulas import work
+from verify_rates.theory._closed_forms import work_budget
 from verify_rates.theory._lyapunov.prove_theorem.barrier import (
     MAX_STEPS,
     Blocks,
@@ -47,7 +47,7 @@ from verify_rates.theory._lyapunov.prove_theorem.barrier import (
     triangle_size,
 )
 from verify_rates.theory._lyapunov.prove_theorem.conditioning import improve_basis
-from verify_rates.theory._lyapunov.prove_theorem.linear import (
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import (
     UNIT,
     LinearForm,
     Role,
@@ -192,7 +192,7 @@ class ParametricSDP:
 
     def _presolve(self) -> None:
         """Remove what is 0 for exact reasons, and tabulate the rest for the solver.  Call this after every change."""
-        work.count(work.TERM * sum(map(len, self._all_forms)))
+        work_budget.count(work_budget.TERM * sum(map(len, self._all_forms)))
         while self._remove_zeros():
             pass
         self.equations = [equation for equation in self.equations if equation]

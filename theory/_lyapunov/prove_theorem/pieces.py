@@ -25,7 +25,7 @@ from typing import NamedTuple
 
 from flint import fmpq
 
-from verify_rates.theory._lyapunov.prove_theorem.linear import (
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import (
     Entries,
     LinearForm,
     add_product,

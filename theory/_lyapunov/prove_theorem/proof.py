@@ -24,7 +24,7 @@ from flint import fmpq
 from verify_rates.theory._lyapunov.proof.rate_program import Proof
 from verify_rates.theory._lyapunov.prove_theorem.ansatz import Ansatz
 from verify_rates.theory._lyapunov.prove_theorem.charts import Chart, Cut
-from verify_rates.theory._lyapunov.prove_theorem.linear import (
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import (
     LinearForm,
     Role,
     Unknown,

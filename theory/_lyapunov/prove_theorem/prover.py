@@ -33,7 +33,7 @@ from flint import fmpq
 
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported
-from verify_rates.theory._formulas.field import OutOfTime, time_limit
+from verify_rates.theory._closed_forms.field import OutOfTime, time_limit
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem import exponents
 from verify_rates.theory._lyapunov.prove_theorem.ansatz import Ansatz
@@ -48,7 +48,7 @@ from verify_rates.theory._lyapunov.prove_theorem.matrices import (
 from verify_rates.theory._lyapunov.prove_theorem.parametric_sdp import LOOSENESS, ParametricSDP, Scales
 from verify_rates.theory._lyapunov.prove_theorem.proof import ChartProof, ParametricProof, join_charts
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Exponents, order_of
-from verify_rates.theory._lyapunov.prove_theorem.simplify import simplify_proof
+from verify_rates.theory._lyapunov.prove_theorem.simplification import simplify_proof
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof, NoProofAtPoint, RateStatement, substituted
 from verify_rates.theory._lyapunov.prove_theorem.system import System
 from verify_rates.theory._symbolic.scripts.random_round import Letter

@@ -29,7 +29,7 @@ import sympy as sp
 from verify_rates.theory._lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.charts import Chart
-from verify_rates.theory._lyapunov.prove_theorem.linear import Role, Unknown
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import Role, Unknown
 from verify_rates.theory._lyapunov.prove_theorem.matrices import (
     ALL_FEATURES,
     POINT_CONDITIONS,

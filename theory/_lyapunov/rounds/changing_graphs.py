@@ -21,9 +21,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.solvers._kinds import words_at
+from verify_rates.solvers._step_inspection import words_at
 from verify_rates.theory._symbolic.vectors.rationals import finite_number
 from verify_rates.theory._worst_case.question import Question
 

@@ -11,10 +11,10 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._kinds import every_word
-from verify_rates.solvers._operators.built_in import Normalise, OnBall, Polar, RobustMean, Share, Sign, Vote
-from verify_rates.solvers._operators.declared import Operator
-from verify_rates.solvers._traced.graph import Graph
+from verify_rates.solvers._operators.builtin_operators import Normalise, OnBall, Polar, RobustMean, Share, Sign, Vote
+from verify_rates.solvers._operators.declaration import Operator
+from verify_rates.solvers._step_inspection import every_word
+from verify_rates.solvers._tracing.graph import Graph
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory._lyapunov.answers import QUANTITIES

@@ -1,7 +1,7 @@
 """A directed topology, as the constants that a rate assumes of it.
 
 ``directed_topology`` recognises one.  ``with_graph`` asks the step which calls it makes (``directed_steps.py``), and
-gives the question the verified constants of just these (``gains.py``).
+gives the question the verified constants of just these (``graph_constants.py``).
 """
 
 from __future__ import annotations
@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.solvers._kinds import every_word
+from verify_rates.solvers._step_inspection import every_word
 from verify_rates.theory._lyapunov.rounds.directed_steps import directed_calls
 from verify_rates.theory._symbolic.assumptions.setting import Directed
 from verify_rates.theory._symbolic.scripts.script import Word
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 with later():
     from verify_rates.solvers.topologies import get_topology
-    from verify_rates.theory._lyapunov.rounds import gains
+    from verify_rates.theory._lyapunov.rounds import graph_constants
 
 KEPT_GRAPHS = 8  # a tuned step size asks its question many times
 SHORT_STEPS = (
@@ -45,8 +45,10 @@ def directed_topology(problem: Mapping[str, object]) -> directed_graphs.Directed
         return None
     if problem.get("consensus") is not None:
         raise UsageError(f"the topology {topology.name} is fixed and directed; leave consensus out.")
-    if not 2 <= topology.n <= gains.MOST_WORKERS:
-        raise Unsupported(f"a rate on a directed graph takes 2 to {gains.MOST_WORKERS} workers, not {topology.n}")
+    if not 2 <= topology.n <= graph_constants.MOST_WORKERS:
+        raise Unsupported(
+            f"a rate on a directed graph takes 2 to {graph_constants.MOST_WORKERS} workers, not {topology.n}"
+        )
     return topology
 
 
@@ -77,11 +79,14 @@ def _constants(
     weights: tuple[tuple[float, ...], ...], words: Collection[Word], is_linear: bool
 ) -> tuple[Directed | None, Fraction | None, Fraction | None]:
     """Those of gossip and push, the gain of push-sum, and the fade."""
-    pull, push = gains.Stochastic(np.array(weights).T, is_transposed=True), gains.Stochastic(np.array(weights))
+    pull, push = (
+        graph_constants.Stochastic(np.array(weights).T, is_transposed=True),
+        graph_constants.Stochastic(np.array(weights)),
+    )
     matrices = {Word.PULL: pull, Word.PUSH: push, Word.PUSH_SUM: push}
     fade = max(matrices[word].fade for word in words) if is_linear else Fraction(1)
     pairs = {word: (matrices[word].gain(fade), matrices[word].variance) for word in words if word is not Word.PUSH_SUM}
     are_uneven = len(pairs) == 2 and all(variance for _, variance in pairs.values())
-    overlap = gains.overlap_of(pull, push) if are_uneven else None
+    overlap = graph_constants.overlap_of(pull, push) if are_uneven else None
     directed = Directed(pairs.get(Word.PULL), pairs.get(Word.PUSH), overlap) if pairs else None
     return directed, push.gain_of_push_sum(fade) if Word.PUSH_SUM in words else None, fade if is_linear else None

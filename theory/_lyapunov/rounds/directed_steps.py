@@ -8,7 +8,7 @@ The weights are the same in every run, so they leave the state.  The *mean total
 d, and one call returns X+ - z.  A step may keep the ratios in x and multiply them by the weights, or keep the totals.
 A field of totals stands for z, plus what was added since the push; the workers' mean of both is the same.
 
-Every other call of ``gossip`` or ``push`` gets a field for its last result (``_symbolic/scripts/directed.py``).
+Every other call of ``gossip`` or ``push`` gets a field for its last result (``_symbolic/scripts/directed_graphs.py``).
 
 ``on_directed_graph`` makes both changes.  ``_WorldWithWeights`` does the first while a step runs, and
 ``_WorldWithMemory`` the second.  ``directed_calls`` says which calls are left, and so which constants a rate needs.
@@ -24,9 +24,9 @@ from fractions import Fraction
 from typing import Annotated, NamedTuple, NoReturn, cast
 
 from verify_rates.errors import Nonlinear, Unsupported
-from verify_rates.solvers._traced.clock import clock_of
-from verify_rates.solvers._traced.graph import SMOOTH, Graph, Hyper, Path, State, interpret
-from verify_rates.solvers._traced.program import Program
+from verify_rates.solvers._tracing.graph import SMOOTH, Graph, Hyper, Path, State, interpret
+from verify_rates.solvers._tracing.program import Program
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, World
 from verify_rates.theory._symbolic.interpreters.steps import at_exact

@@ -17,7 +17,7 @@ import itertools
 from collections.abc import Callable, Sequence
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.clock import clock_of
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.theory._lyapunov.answers import QUANTITIES
 from verify_rates.theory._symbolic.interpreters.steps import at_exact
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Vec, literal

@@ -9,7 +9,7 @@ The w_j are piecewise affine in j, with bends at the *knots*.  Each sum has the 
 knot.  For example, tau = 17 has the knots 0, 7, 12, 15 and 16, so five numbers give all w_j.
 
 ``QueuedRound._items`` picks the y_j, which may be partial sums of the messages.  ``_directions`` gives each an unknown
-of its own, so that the matrices stay sparse.  ``knots`` and ``sums`` follow.  Beyond tau = 64, see ``in_flight.py``.
+of its own, so that the matrices stay sparse.  ``knots`` and ``sums`` follow.  Beyond tau = 64, see ``queue_sums.py``.
 """
 
 from __future__ import annotations

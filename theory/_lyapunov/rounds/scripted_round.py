@@ -10,7 +10,7 @@ and the value is f(x) - f*.  ``proof/rate_program.py`` chooses the weights.
 ``ScriptedRound.beginning`` is the first state, and ``any_state`` is one with an unknown vector for each direction in
 which runs can move it.  ``_candidate_features`` collects the vectors of the state (``_fields``), the gradients and
 values at ``_points``, and results of nonlinear operators (``_probes``).  ``features`` keeps the independent ones.
-``written.py`` explains places, scripts, writers and worlds.
+``round_scripts.py`` explains places, scripts, writers and worlds.
 """
 
 from __future__ import annotations
@@ -20,10 +20,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 
-from verify_rates.solvers._operators.built_in import Ones
-from verify_rates.solvers._operators.declared import use_of
-from verify_rates.theory._lyapunov.rounds.fading import StaleRound
-from verify_rates.theory._lyapunov.rounds.written import (
+from verify_rates.solvers._operators.builtin_operators import Ones
+from verify_rates.solvers._operators.declaration import use_of
+from verify_rates.theory._lyapunov.rounds.round_scripts import (
     MAX_OUTCOMES,
     MAX_STEPS,
     SCRIPTED,
@@ -31,6 +30,7 @@ from verify_rates.theory._lyapunov.rounds.written import (
     Outcome,
     only_reads,
 )
+from verify_rates.theory._lyapunov.rounds.stale_models import StaleRound
 from verify_rates.theory._symbolic.scripts.classes import terms_of
 from verify_rates.theory._symbolic.scripts.places import Spans
 from verify_rates.theory._symbolic.scripts.random_round import NOTHING, Products, RandomRound, coordinates, square

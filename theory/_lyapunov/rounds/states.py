@@ -22,9 +22,9 @@ from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
 
-from verify_rates.solvers._operators.declared import BuiltIn
+from verify_rates.solvers._operators.declaration import BuiltIn
 from verify_rates.theory._lyapunov.rounds.offsets import held_offsets
-from verify_rates.theory._lyapunov.rounds.written import WrittenRound
+from verify_rates.theory._lyapunov.rounds.round_scripts import WrittenRound
 from verify_rates.theory._symbolic.interpreters.operator_calls import near
 from verify_rates.theory._symbolic.scripts.random_round import NOTHING, RandomRound
 from verify_rates.theory._symbolic.scripts.script import (

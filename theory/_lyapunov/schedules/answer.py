@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from typing import TYPE_CHECKING
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import shown
 from verify_rates.errors import whole
 from verify_rates.theory._lyapunov.rate_result import ROUNDING, SOURCES, Rate

@@ -31,7 +31,7 @@ import numpy as np
 from flint import fmpq, fmpq_poly
 
 from verify_rates.theory._lyapunov.proof.rate_inequality import _semidefinite
-from verify_rates.theory._lyapunov.prove_theorem.linear import (
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import (
     UNIT,
     LinearForm,
     Row,

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from verify_rates.solvers._traced.graph import NUMBER, SMOOTH, Path
+from verify_rates.solvers._tracing.graph import NUMBER, SMOOTH, Path
 from verify_rates.theory._lyapunov.prove_theorem.scalars import RationalFunction, Scalar, terms_of
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind
 from verify_rates.theory._symbolic.vectors.records import Hyper

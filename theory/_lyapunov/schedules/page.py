@@ -14,10 +14,10 @@ from fractions import Fraction
 
 import sympy as sp
 
-from verify_rates.solvers._traced.latex import parameter_symbol
+from verify_rates.solvers._tracing.latex import parameter_symbol
+from verify_rates.theory._lyapunov.proof_text.lyapunov import Lyapunov
+from verify_rates.theory._lyapunov.proof_text.weights import NamedWeights
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Scalar, expression_of, to_fraction, to_laurent
-from verify_rates.theory._lyapunov.readable.lyapunov import Lyapunov
-from verify_rates.theory._lyapunov.readable.weights import NamedWeights
 from verify_rates.theory._lyapunov.schedules.search import ScheduleProof
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.assumptions.statement import Statement

@@ -16,7 +16,7 @@ import sympy as sp
 
 from verify_rates.errors import UsageError
 from verify_rates.theory._lyapunov.answers import Status
-from verify_rates.theory._lyapunov.gate import through_the_checker
+from verify_rates.theory._lyapunov.checker_gate import through_the_checker
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
 from verify_rates.theory._lyapunov.rounds.round_question import statement_of

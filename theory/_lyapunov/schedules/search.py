@@ -26,7 +26,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from verify_rates.theory._lyapunov.proof.rate_program import Shape, Take
-from verify_rates.theory._lyapunov.prove_theorem.linear import Role, Unknown
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import Role, Unknown
 from verify_rates.theory._lyapunov.prove_theorem.matrices import Combination
 from verify_rates.theory._lyapunov.prove_theorem.proof import Evidence, PieceEvidence
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Scalar, to_fmpq, to_fraction, value_at

@@ -18,10 +18,10 @@ from dataclasses import dataclass, replace
 from fractions import Fraction
 from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.solvers._traced.clock import clock_of
-from verify_rates.solvers._traced.graph import COMPARISONS, NUMBER, Path, interpret
+from verify_rates.solvers._tracing.graph import COMPARISONS, NUMBER, Path, interpret
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind
 from verify_rates.theory._symbolic.interpreters.steps import at_exact

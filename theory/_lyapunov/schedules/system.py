@@ -31,7 +31,7 @@ from typing import NamedTuple, cast
 
 from verify_rates.theory._lyapunov.proof.rate_inequality import RateInequality
 from verify_rates.theory._lyapunov.proof.rate_program import RateProgram, _Traced
-from verify_rates.theory._lyapunov.prove_theorem.linear import UNIT, Role, Unknown
+from verify_rates.theory._lyapunov.prove_theorem.linear_forms import UNIT, Role, Unknown
 from verify_rates.theory._lyapunov.prove_theorem.matrices import (
     GRADIENTS_AT_MINIMISER,
     POINT_CONDITIONS,

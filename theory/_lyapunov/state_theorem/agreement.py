@@ -12,7 +12,7 @@ supplies the point of the certificate, but nothing relies on its being the right
 on a few points.  It guards the wording, and is no part of the proof.
 
 For example, a text with ``gamma <= 1/L`` is refused if the certificate has ``gamma <= 1/(2 L)``.  ``require_agreement``
-parses the text (``read_back.py``).  ``Agreement.require`` compares the clauses (``_compare_subject``), and at each of
+parses the text (``text_parser.py``).  ``Agreement.require`` compares the clauses (``_compare_subject``), and at each of
 its ``_points`` the region, the constants and the bound.
 """
 
@@ -26,8 +26,21 @@ from dataclasses import dataclass
 from functools import cached_property
 
 from verify_rates.errors import Unsupported
-from verify_rates.theory._lyapunov.state_theorem.accepted import CLAUSES, PARTS, Accepted, Assumed, evaluate, names_in
-from verify_rates.theory._lyapunov.state_theorem.read_back import DECREASING, Condition, Printed, read_theorem, value_of
+from verify_rates.theory._lyapunov.state_theorem.checker_verdict import (
+    CLAUSES,
+    PARTS,
+    Accepted,
+    Assumed,
+    evaluate,
+    names_in,
+)
+from verify_rates.theory._lyapunov.state_theorem.text_parser import (
+    DECREASING,
+    Condition,
+    Printed,
+    read_theorem,
+    value_of,
+)
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 

@@ -11,46 +11,46 @@ from typing import TypeVar, cast
 import sympy as sp
 
 from verify_rates._support import views
-from verify_rates._support.later import later
-from verify_rates._support.plain import plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import plain
 from verify_rates._support.screen import in_columns
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, real
-from verify_rates.theory._formulas.formula import Standing
-from verify_rates.theory._letters.told import ROOM
-from verify_rates.theory._lyapunov.find_theorem.clock import Clock, Stage
+from verify_rates.theory._closed_forms.formula import Standing
 from verify_rates.theory._lyapunov.find_theorem.fixed_integers import varied_integer
 from verify_rates.theory._lyapunov.find_theorem.search import CHECKED, Data, Finding
 from verify_rates.theory._lyapunov.find_theorem.stages import SearchResult, search, search_for_lemmas
 from verify_rates.theory._lyapunov.find_theorem.template import SAMPLED_FRACTION
+from verify_rates.theory._lyapunov.find_theorem.time_budget import Clock, Stage
 from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory._lyapunov.prove_theorem.proof import ParametricProof
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind, require_covered, require_round
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._lyapunov.state_theorem.accepted import LEMMAS, Refused, with_decreasing_steps
 from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
+from verify_rates.theory._lyapunov.state_theorem.checker_verdict import LEMMAS, Refused, with_decreasing_steps
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.page import page_of_lemmas
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import TheoremOfLemmas, by_lemmas, theorem_of_lemmas
 from verify_rates.theory._lyapunov.state_theorem.integers import laws_of
-from verify_rates.theory._lyapunov.state_theorem.kept import VARIABLE, Shelf, shelf_of
 from verify_rates.theory._lyapunov.state_theorem.page import theorem_of_page
 from verify_rates.theory._lyapunov.state_theorem.proof_page import proof_of_page
-from verify_rates.theory._lyapunov.state_theorem.short import on_one_screen
+from verify_rates.theory._lyapunov.state_theorem.short_answer import on_one_screen
 from verify_rates.theory._lyapunov.state_theorem.shortcomings import about_time, what_to_try, why_empty
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, conjecture_of, theorem_of
+from verify_rates.theory._lyapunov.state_theorem.theorem_cache import VARIABLE, Shelf, shelf_of
 from verify_rates.theory._lyapunov.state_theorem.tightness import better_orders, remarks
+from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._typeset.text import Block, Latex, Written, text_in_markdown
 from verify_rates.theory._worst_case.question import Question
 
 with later():  # they rest on this folder
-    from verify_rates.theory._seconds import answer as seconds_answer
-    from verify_rates.theory._seconds import proved
-    from verify_rates.theory._seconds.network import Network
+    from verify_rates.theory._time_complexity import answer as seconds_answer
+    from verify_rates.theory._time_complexity import theorem_law
+    from verify_rates.theory._time_complexity.step_price import Network
 
 MAX_SECONDS = 60.0  # of counted work
 FILL_MEMORIES = "if a memory of gradients starts at 0, let the first step fill it, as in v = g if t == 0 else s.v"
@@ -309,7 +309,7 @@ class RateFormula:
         The arguments are those of :func:`verify_rates.timeline`.  The result has the order with its regimes, the
         settings that reach it, ``latex()``, and ``best(constants, eps)`` for the numbers.
         """
-        law = proved.law_of_theorem(self._required)
+        law = theorem_law.law_of_theorem(self._required)
         if (name := self._required.server_step) and self.finding:
             law = law.with_hyper({name: getattr(self.finding.template.question.hyper, name)}) or law
         return seconds_answer.InSeconds(law, Network(**network))

@@ -30,7 +30,7 @@ import numpy as np
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.state_theorem.parabolas import CANCELLED, Compressor, Instance, Moments, Source
-from verify_rates.theory._lyapunov.state_theorem.read_back import Condition, Printed, value_of
+from verify_rates.theory._lyapunov.state_theorem.text_parser import Condition, Printed, value_of
 
 SMOOTHNESS = (2.0**10, 2.0**-14)  # in turn
 NEAR_AN_END = 2.0**-16  # as a share of the range

@@ -17,8 +17,8 @@ from fractions import Fraction
 
 from verify_rates.theory._lyapunov.find_theorem.floor_fit import make_statement
 from verify_rates.theory._lyapunov.find_theorem.search import Finding
-from verify_rates.theory._lyapunov.state_theorem.accepted import conjectured
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound, bound_of
+from verify_rates.theory._lyapunov.state_theorem.checker_verdict import conjectured
 from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial, factor
 from verify_rates.theory._lyapunov.state_theorem.region import Region
 

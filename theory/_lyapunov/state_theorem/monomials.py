@@ -18,7 +18,7 @@ from fractions import Fraction
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.latex import parameter_symbol
+from verify_rates.solvers._tracing.latex import parameter_symbol
 from verify_rates.theory._lyapunov.find_theorem.template import NAMES_AFTER, NAMES_BEFORE
 from verify_rates.theory._lyapunov.prove_theorem.statement import (
     DOWNLINK_CONSTANTS,

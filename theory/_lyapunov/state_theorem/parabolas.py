@@ -24,7 +24,7 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._kinds import every_word
+from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import World
 from verify_rates.theory._symbolic.vectors.records import Hyper

@@ -6,7 +6,7 @@ the first chart, and writes its variables as ratios of the theorem's parameters.
 the first is ``lambda_0 = 4 gamma/delta``.  The weights of V are exact.  Each is a monomial in the parameters, times a
 polynomial in these ratios.
 
-``proof_of_page`` writes the weights (``_Letters``), V and the lemmas (``../readable/``), and the inequalities that give
+``proof_of_page`` writes the weights (``_Letters``), V and the lemmas (``../proof_text/``), and the inequalities that give
 the bound (``_descent``).  ``multipliers_page.py`` adds their multipliers, where it can.
 """
 
@@ -18,6 +18,9 @@ from dataclasses import replace
 import sympy as sp
 
 from verify_rates.theory._lyapunov.find_theorem.template import Template
+from verify_rates.theory._lyapunov.proof_text.lemmas import lemmas_of, of_decreasing_steps
+from verify_rates.theory._lyapunov.proof_text.lyapunov import Lyapunov
+from verify_rates.theory._lyapunov.proof_text.weights import NamedWeights
 from verify_rates.theory._lyapunov.prove_theorem.charts import Chart, Cut
 from verify_rates.theory._lyapunov.prove_theorem.proof import ChartProof, ParametricProof
 from verify_rates.theory._lyapunov.prove_theorem.scalars import (
@@ -29,9 +32,6 @@ from verify_rates.theory._lyapunov.prove_theorem.scalars import (
     to_laurent,
 )
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, substituted, symbol
-from verify_rates.theory._lyapunov.readable.lemmas import lemmas_of, of_decreasing_steps
-from verify_rates.theory._lyapunov.readable.lyapunov import Lyapunov
-from verify_rates.theory._lyapunov.readable.weights import NamedWeights
 from verify_rates.theory._lyapunov.state_theorem.bound import of_local_steps
 from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, Monomial, factor, in_latex, monomials_of
 from verify_rates.theory._lyapunov.state_theorem.multipliers_page import Notation, details_of_proof

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
-from verify_rates.theory._lyapunov.find_theorem.clock import GAVE_UP, Stage
 from verify_rates.theory._lyapunov.find_theorem.parameters import TOO_MANY
 from verify_rates.theory._lyapunov.find_theorem.stages import SearchResult
 from verify_rates.theory._lyapunov.find_theorem.template import SAMPLED_FRACTION
+from verify_rates.theory._lyapunov.find_theorem.time_budget import GAVE_UP, Stage
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, ZERO, Monomial, factor
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem

@@ -10,13 +10,13 @@ import sympy as sp
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.method import Method
-from verify_rates.theory._formulas.formula import Standing
+from verify_rates.theory._closed_forms.formula import Standing
 from verify_rates.theory._lyapunov.prove_theorem.statement import RateStatement
-from verify_rates.theory._lyapunov.state_theorem.accepted import Data, Measure, checked, conjectured
 from verify_rates.theory._lyapunov.state_theorem.agreement import require_agreement
 from verify_rates.theory._lyapunov.state_theorem.attack import KNOWN, Attack, Trial
+from verify_rates.theory._lyapunov.state_theorem.checker_verdict import Data, Measure, checked, conjectured
 from verify_rates.theory._lyapunov.state_theorem.page import theorem_of_page
-from verify_rates.theory._lyapunov.state_theorem.read_back import printed_in
+from verify_rates.theory._lyapunov.state_theorem.text_parser import printed_in
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._typeset.text import Latex

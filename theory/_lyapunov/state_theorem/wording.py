@@ -15,15 +15,15 @@ from functools import cached_property
 import sympy as sp
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._operators.built_in import Polar, RobustMean, Share
+from verify_rates.solvers._operators.builtin_operators import Polar, RobustMean, Share
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory._lyapunov.rounds.round_question import statement_of
-from verify_rates.theory._lyapunov.state_theorem.accepted import Accepted, Data, names_in
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound, bound_of
-from verify_rates.theory._lyapunov.state_theorem.decreasing import SHIFT, DecreasingBound, decreasing_bound
+from verify_rates.theory._lyapunov.state_theorem.checker_verdict import Accepted, Data, names_in
+from verify_rates.theory._lyapunov.state_theorem.decreasing_steps import SHIFT, DecreasingBound, decreasing_bound
 from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, ZERO, Monomial, factor
 from verify_rates.theory._lyapunov.state_theorem.region import Interval, Region, relation
 from verify_rates.theory._lyapunov.state_theorem.tuning import Tuned, tuned

@@ -11,7 +11,7 @@ from functools import cache
 from pathlib import Path
 
 from verify_rates.solvers.method import Method, _BuiltIn, get_method
-from verify_rates.theory._lyapunov.state_theorem.accepted import Refused
+from verify_rates.theory._lyapunov.state_theorem.checker_verdict import Refused
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, theorem_of
 
 FOLDER = Path(__file__).parent

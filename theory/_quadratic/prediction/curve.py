@@ -19,7 +19,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._quadratic.prediction.maps import Map
 
 with later():

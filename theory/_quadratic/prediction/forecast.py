@@ -20,11 +20,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._support.climb import climbed
+from verify_rates._support.line_search import climbed
 from verify_rates.errors import Unsupported, UsageError, found
-from verify_rates.solvers._kinds import check_kinds, every_word
 from verify_rates.solvers._sampling import sample_size, with_sampled_means
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._step_inspection import check_kinds, every_word
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.compressors import _of_each_link, get_compressor
 from verify_rates.solvers.method import Method, at, get_method
 from verify_rates.solvers.oracle import Compressor
@@ -33,11 +33,11 @@ from verify_rates.theory._quadratic.forms import OFFSET, STAR
 from verify_rates.theory._quadratic.prediction.bias import scatter_of_points
 from verify_rates.theory._quadratic.prediction.curve import Responses, joined, needed_rounds, with_channels
 from verify_rates.theory._quadratic.prediction.heterogeneity import GROWS, growth, settled_offsets
+from verify_rates.theory._quadratic.prediction.linear_step import Setup, branches
 from verify_rates.theory._quadratic.prediction.maps import AllMoments, Branches, Layout, Map, Part
 from verify_rates.theory._quadratic.prediction.model import QuadraticModel
 from verify_rates.theory._quadratic.prediction.modes import Modes
 from verify_rates.theory._quadratic.prediction.queues import cheapest_responses
-from verify_rates.theory._quadratic.prediction.reading import Setup, branches
 from verify_rates.theory._quadratic.prediction.rounds import Stretches, early_steps_and_round, length
 from verify_rates.theory._quadratic.recursion import Recursion
 

@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._quadratic.prediction.maps import CONSTANTS
 from verify_rates.theory._quadratic.prediction.modes import Modes
 

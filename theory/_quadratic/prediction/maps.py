@@ -21,7 +21,7 @@ from typing import Self
 import numpy as np
 
 from verify_rates.theory._quadratic.forms import OFFSET, STAR, Form
-from verify_rates.theory._quadratic.prediction.reading import FIXED, POINTS, Setup, StepOnModel
+from verify_rates.theory._quadratic.prediction.linear_step import FIXED, POINTS, Setup, StepOnModel
 from verify_rates.theory._quadratic.recursion import repeated
 
 CONSTANTS = (OFFSET, STAR)

@@ -12,7 +12,7 @@ import itertools
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._quadratic.prediction.curve import RECORDS, Responses, responses
 from verify_rates.theory._quadratic.prediction.maps import Map, OfCovariances
 

@@ -7,9 +7,9 @@ import math
 from functools import partial
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._kinds import _kind_of_step
-from verify_rates.solvers._traced.clock import MAX_PERIOD, clock_of
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._step_inspection import _kind_of_step
+from verify_rates.solvers._tracing.graph import Hyper
+from verify_rates.solvers._tracing.time_dependence import MAX_PERIOD, clock_of
 from verify_rates.solvers.method import Method
 
 MOST_EARLY_ROUNDS = 4  # that differ from the later ones, besides those in which a queue fills

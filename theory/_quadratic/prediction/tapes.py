@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 
 NEGLIGIBLE = 1e-150  # smaller numbers become 0, since subnormal ones are slow
 

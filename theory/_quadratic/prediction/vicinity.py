@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._engine.plan import generators
 from verify_rates.solvers.oracle import Oracle

@@ -11,7 +11,7 @@ import enum
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import nearest
 from verify_rates.theory._symbolic.assumptions import interpolation as rules
 from verify_rates.theory._symbolic.assumptions.interpolation import Rule

@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, NamedTuple, SupportsFloat, TypeAlias, cast
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, is_truth, nearest
 from verify_rates.solvers._sampling import sample_size, samples_means
 from verify_rates.solvers.method import Method

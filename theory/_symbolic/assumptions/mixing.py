@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, real
 from verify_rates.theory._symbolic.assumptions.setting import Matrix
 from verify_rates.theory._symbolic.vectors.rationals import ZERO, exact, finite_number

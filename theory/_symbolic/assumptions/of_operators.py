@@ -11,8 +11,8 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers._operators.built_in import OfMatrix
-from verify_rates.solvers._operators.declared import BuiltIn, Operator, near_of, of_one_call, of_two_calls, use_of
+from verify_rates.solvers._operators.builtin_operators import OfMatrix
+from verify_rates.solvers._operators.declaration import BuiltIn, Operator, near_of, of_one_call, of_two_calls, use_of
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
 from verify_rates.theory._symbolic.assumptions.numbers import as_text
 

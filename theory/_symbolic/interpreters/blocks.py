@@ -20,7 +20,7 @@ import numpy as np
 import scipy.sparse as sp
 
 from verify_rates.theory._sdp.cones import triangle
-from verify_rates.theory._symbolic.interpreters.past import Origin, Past
+from verify_rates.theory._symbolic.interpreters.draw_dependence import Origin, Past
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION, MEAN, ONE
 
 ABSENT = -1

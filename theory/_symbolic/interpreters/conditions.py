@@ -18,7 +18,7 @@ from fractions import Fraction
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._sdp.rows import RowKind
 from verify_rates.theory._symbolic.assumptions.classes import Further, Linear
 from verify_rates.theory._symbolic.assumptions.interpolation import Rule

@@ -15,7 +15,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._operators.declared import Operator
+from verify_rates.solvers._operators.declaration import Operator
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory._symbolic.assumptions.setting import Setting
 from verify_rates.theory._symbolic.interpreters.operator_calls import Unknown

@@ -18,8 +18,8 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._operators.built_in import OPERATORS, RobustMean
-from verify_rates.solvers._operators.declared import (
+from verify_rates.solvers._operators.builtin_operators import OPERATORS, RobustMean
+from verify_rates.solvers._operators.declaration import (
     BuiltIn,
     Operator,
     Scaled,
@@ -32,7 +32,7 @@ from verify_rates.solvers._operators.declared import (
 )
 from verify_rates.solvers._operators.inequalities import Inequality, Symbol
 from verify_rates.solvers._operators.trials import check_operator
-from verify_rates.solvers._own import blamed
+from verify_rates.solvers._user_errors import blamed
 from verify_rates.theory._symbolic.assumptions.setting import Setting
 from verify_rates.theory._symbolic.vectors.algebra import KINDS_MEET, ZERO, Vec, exact
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator
 from fractions import Fraction
 from typing import NamedTuple
 
-from verify_rates.theory._symbolic.interpreters.past import Past
+from verify_rates.theory._symbolic.interpreters.draw_dependence import Past
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Vec, combination
 
 _ZERO = Vec(shared=False)

@@ -21,7 +21,7 @@ from fractions import Fraction
 from verify_rates.solvers.words import World
 from verify_rates.theory._sdp.rows import Row, RowKind, as_row
 from verify_rates.theory._symbolic.assumptions.setting import Setting
-from verify_rates.theory._symbolic.interpreters.past import Past
+from verify_rates.theory._symbolic.interpreters.draw_dependence import Past
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Form, Vec, literal, sqnorm
 
 

@@ -21,13 +21,13 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers._kinds import excess
+from verify_rates.solvers._step_inspection import excess
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind
 from verify_rates.theory._sdp.rows import RowKind
 from verify_rates.theory._symbolic.assumptions.setting import INFIMUM
 from verify_rates.theory._symbolic.interpreters.conditions import in_hull, state_conditions
-from verify_rates.theory._symbolic.interpreters.operating import Operating
+from verify_rates.theory._symbolic.interpreters.nonlinear_operations import Operating
 from verify_rates.theory._symbolic.interpreters.oracles import NECESSARY
 from verify_rates.theory._symbolic.interpreters.points import Answer, Part
 from verify_rates.theory._symbolic.vectors.algebra import Form, Vec, combination, sqnorm

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from verify_rates.theory._symbolic.assumptions.setting import Matrix, Setting
-from verify_rates.theory._symbolic.interpreters.apart import ApartWorld
-from verify_rates.theory._symbolic.interpreters.grouped import GroupWorld
 from verify_rates.theory._symbolic.interpreters.mean_square import MeanSquareWorld
 from verify_rates.theory._symbolic.interpreters.modes import ModesWorld
 from verify_rates.theory._symbolic.interpreters.noise import RandomWorld
+from verify_rates.theory._symbolic.interpreters.separate_workers import ApartWorld
+from verify_rates.theory._symbolic.interpreters.worker_groups import GroupWorld
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 
 

@@ -29,7 +29,7 @@ from verify_rates.theory._sdp.cones import products, triangle
 from verify_rates.theory._symbolic.interpreters.assembler import Assembler
 from verify_rates.theory._symbolic.interpreters.blocks import triangle_size
 from verify_rates.theory._symbolic.interpreters.world import SHARED_KINDS, PepWorld
-from verify_rates.theory._symbolic.reachable.ahead import Call, calls
+from verify_rates.theory._symbolic.reachable.lookahead import Call, calls
 from verify_rates.theory._symbolic.reachable.states import Nested, slope, vectors_of
 from verify_rates.theory._symbolic.vectors import algebra
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION, MEAN, ZERO, Form, Vec, echelon, transposed

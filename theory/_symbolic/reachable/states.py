@@ -18,7 +18,7 @@ from typing import Any, TypeAlias
 
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, World, of_each_worker
-from verify_rates.theory._symbolic.interpreters.apart import Apart
+from verify_rates.theory._symbolic.interpreters.separate_workers import Apart
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION, MEAN, Coefficients, Vec, echelon, transposed
 from verify_rates.theory._symbolic.vectors.records import Hyper, State

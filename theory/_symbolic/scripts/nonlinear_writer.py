@@ -17,12 +17,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 
-from verify_rates.solvers._operators.built_in import Share, Sign, Vote
-from verify_rates.solvers._operators.declared import BuiltIn, Operator, ThroughOperate
+from verify_rates.solvers._operators.builtin_operators import Share, Sign, Vote
+from verify_rates.solvers._operators.declaration import BuiltIn, Operator, ThroughOperate
 from verify_rates.solvers.words import World
 from verify_rates.theory._symbolic.interpreters.operator_calls import for_proofs, is_function
+from verify_rates.theory._symbolic.scripts.condition_writer import StatingWriter
 from verify_rates.theory._symbolic.scripts.script import SAMPLES, Call, Script, Word
-from verify_rates.theory._symbolic.scripts.stating_writer import StatingWriter
 from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Form, Vec, exact
 
 

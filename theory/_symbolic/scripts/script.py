@@ -20,7 +20,7 @@ from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError, nearest
-from verify_rates.solvers._operators.declared import Operator
+from verify_rates.solvers._operators.declaration import Operator
 from verify_rates.solvers.words import World, of_each_worker
 from verify_rates.theory._symbolic.assumptions.setting import Setting
 from verify_rates.theory._symbolic.scripts.classes import has_corners, has_one_proximal_point, objective_of, terms_of

@@ -16,7 +16,7 @@ from fractions import Fraction
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, cast
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, is_truth
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.solvers._engine.ages import ABSENT, TableOfTrial, WeightedArrivals
+from verify_rates.solvers._engine.staleness import ABSENT, TableOfTrial, WeightedArrivals
 from verify_rates.theory._timeline.random_pace import SAMPLE, SETTLING, RandomTimes
 from verify_rates.theory._timeline.stragglers import varies
 from verify_rates.theory._timeline.tasks.cycles import compiled

@@ -9,9 +9,9 @@ from typing import cast
 from verify_rates._support.screen import wrapped
 from verify_rates.errors import UsageError, whole
 from verify_rates.solvers._sampling import sample_size
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
-from verify_rates.theory._letters.told import Told
+from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._timeline.asynchronous.arrivals import timing
 from verify_rates.theory._timeline.asynchronous.work import asynchronous, work_of
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker

@@ -18,13 +18,13 @@ from functools import lru_cache
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
 from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers
 from verify_rates.theory._timeline.question import Question, asked
 from verify_rates.theory._timeline.random_pace import RandomTimes
 from verify_rates.theory._timeline.tasks.events import EventWorld, Stream, Value, Workers
-from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.tasks.periods import period_steps, require_steady, words_used
 from verify_rates.theory._timeline.tasks.simulate import Cost
 

@@ -21,7 +21,7 @@ from pathlib import Path
 from typing import Any
 
 from verify_rates.errors import UsageError
-from verify_rates.theory._inputs.trace_files import load
+from verify_rates.theory._measurements.trace_files import load
 from verify_rates.theory._timeline.tasks.simulate import Event
 
 NANOSECONDS = 10**9

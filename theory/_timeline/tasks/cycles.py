@@ -21,7 +21,7 @@ from typing import Any, NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 
 with later():
@@ -29,7 +29,7 @@ with later():
     from scipy.sparse import coo_array
     from scipy.sparse.csgraph import connected_components
 
-    from verify_rates.solvers._kernels.kept import kept
+    from verify_rates.solvers._kernels.kernel_cache import kept
 
 EPS = 2.0**-52
 FEW = 2000  # edges

@@ -23,12 +23,12 @@ from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Any, NamedTuple
 
-from verify_rates.solvers._operators.built_in import OPERATORS, ThroughOperate
-from verify_rates.solvers._operators.declared import DENSE_BITS, grows_in_a_mean
+from verify_rates.solvers._operators.builtin_operators import OPERATORS, ThroughOperate
+from verify_rates.solvers._operators.declaration import DENSE_BITS, grows_in_a_mean
 from verify_rates.solvers._tensors import Shapes
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, of_each_worker
-from verify_rates.theory._timeline.tasks.load import _BOTH, _LARGER, _LEFT, _RIGHT, Load
+from verify_rates.theory._timeline.tasks.message_sizes import _BOTH, _LARGER, _LEFT, _RIGHT, Load
 from verify_rates.theory._timeline.tasks.periods import words_used
 from verify_rates.theory._timeline.tasks.transfers import LOCAL, Transfer
 

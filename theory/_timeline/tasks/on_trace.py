@@ -17,11 +17,11 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
 from verify_rates.theory._timeline.tasks.cycles import compiled
 from verify_rates.theory._timeline.tasks.events import Stream, Value, Workers
-from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.tasks.rounds import GraphWorld, Task
 
 ROUNDING = 1e-12  # relative; an outage that begins exactly at the end of a transfer must not delay it

@@ -13,12 +13,12 @@ import math
 from typing import Any, get_type_hints
 
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._inferred import SENDING
-from verify_rates.solvers._kinds import paths_at
+from verify_rates.solvers._start_and_rounds import SENDING
+from verify_rates.solvers._step_inspection import paths_at
 from verify_rates.solvers._sums import uses_in
-from verify_rates.solvers._traced.clock import clock_of
-from verify_rates.solvers._traced.graph import OTHER, Graph, Path
-from verify_rates.solvers._traced.tracer import WORDS
+from verify_rates.solvers._tracing.graph import OTHER, Graph, Path
+from verify_rates.solvers._tracing.time_dependence import clock_of
+from verify_rates.solvers._tracing.tracer import WORDS
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind, of_each_worker
 

@@ -25,7 +25,7 @@ from verify_rates.theory._timeline.tasks.events import (
     _Reply,
     structure,
 )
-from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.tasks.periods import longest_stay, period_steps, require_steady
 
 

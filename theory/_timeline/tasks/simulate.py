@@ -17,7 +17,7 @@ import numpy as np
 
 from verify_rates.solvers.method import Method
 from verify_rates.theory._timeline.tasks.events import ALONE, EventWorld, Stream, Value, Workers, structure
-from verify_rates.theory._timeline.tasks.load import Load
+from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.tasks.periods import longest_stay, period_steps
 
 ROUNDING = 1e-13  # relative: a moment is a sum of at most some thousands of times

@@ -16,12 +16,12 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from verify_rates.theory._sdp.conic import Conic
-from verify_rates.theory._sdp.verify import grams
-from verify_rates.theory._symbolic.assemble import Assembler
-from verify_rates.theory._symbolic.interpreters.apart import Apart
-from verify_rates.theory._symbolic.interpreters.initial import Initial
+from verify_rates.theory._sdp.verified_bounds import grams
+from verify_rates.theory._symbolic.assembly import Assembler
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Initial
 from verify_rates.theory._symbolic.interpreters.noise import RandomWorld
 from verify_rates.theory._symbolic.interpreters.points import Answer
+from verify_rates.theory._symbolic.interpreters.separate_workers import Apart
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.vectors.algebra import MEAN, Form, Vec
 from verify_rates.theory._symbolic.vectors.records import Measure, PlainData, State

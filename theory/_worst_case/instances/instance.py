@@ -22,10 +22,10 @@ from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory._symbolic.interpreters.steps import branches, taken
-from verify_rates.theory._symbolic.reachable.reach import Start
+from verify_rates.theory._symbolic.reachable.invariants import Start
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION
-from verify_rates.theory._symbolic.vectors.named import _NamedMethod
 from verify_rates.theory._symbolic.vectors.records import PlainData, State
+from verify_rates.theory._symbolic.vectors.statement_names import _NamedMethod
 from verify_rates.theory._worst_case.instances.interpolant import Interpolant, interpolant
 from verify_rates.theory._worst_case.instances.random_replay import RandomReplay
 from verify_rates.theory._worst_case.instances.recording import Recording

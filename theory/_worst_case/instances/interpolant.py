@@ -18,7 +18,7 @@ from functools import cached_property
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 
 with later():

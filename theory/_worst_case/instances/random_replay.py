@@ -14,7 +14,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.words import Kind
-from verify_rates.theory._symbolic.interpreters.past import Draw
+from verify_rates.theory._symbolic.interpreters.draw_dependence import Draw
 from verify_rates.theory._worst_case.instances.outcomes import FAIR, SETTLED, has_outcomes, pairs_of
 from verify_rates.theory._worst_case.instances.record_checks import NOT_THE_QUADRATIC, violation
 from verify_rates.theory._worst_case.instances.recording import Recording, StoredVector

@@ -22,7 +22,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.theory._symbolic.assumptions.classes import FunctionClass, Linear, get_class
-from verify_rates.theory._symbolic.interpreters.initial import Initial, initial_equalities, initial_values
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Initial, initial_equalities, initial_values
 from verify_rates.theory._symbolic.vectors.records import Hyper, State
 from verify_rates.theory._worst_case.instances.recording import Recording
 from verify_rates.theory._worst_case.instances.unpacking import (

@@ -7,7 +7,7 @@ from typing import Any, TypeAlias
 
 import numpy as np
 
-from verify_rates.theory._symbolic.interpreters.initial import Initial
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Initial
 from verify_rates.theory._symbolic.vectors.records import Measure, PlainData
 
 StoredVector: TypeAlias = list[Any]  # its mean and its deviation; each is a row of numbers, or a row for every kind

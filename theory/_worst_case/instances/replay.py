@@ -19,7 +19,7 @@ from typing import SupportsFloat
 import numpy as np
 
 from verify_rates.errors import UsageError
-from verify_rates.solvers._kinds import excess
+from verify_rates.solvers._step_inspection import excess
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory._symbolic.assumptions.classes import Linear
 from verify_rates.theory._worst_case.instances.record_checks import CheckedRecord, Pair, violation

@@ -38,14 +38,14 @@ from verify_rates._compare.answer.result import (
     Trace,
     Tuning,
 )
-from verify_rates._compare.answer.short import short_answer
+from verify_rates._compare.answer.short_answer import short_answer
 from verify_rates._compare.answer.winners import summarise
 from verify_rates._compare.question.axes import Range
 from verify_rates._compare.question.grid import list_cells
 from verify_rates._compare.question.settings import Settings
 from verify_rates._support import views
-from verify_rates._support.later import later
-from verify_rates._support.plain import Plain, plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import Plain, plain
 from verify_rates.checks._processes import optional
 from verify_rates.checks.reports.report import save_text
 from verify_rates.errors import Unsupported

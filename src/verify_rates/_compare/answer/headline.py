@@ -20,7 +20,7 @@ from typing import NamedTuple
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.answer.winners import TIE, fastest, is_undecided
-from verify_rates._compare.words import format_number, format_range, format_ratio
+from verify_rates._compare.number_formats import format_number, format_range, format_ratio
 from verify_rates._support.lists import join_with_and
 
 

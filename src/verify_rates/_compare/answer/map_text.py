@@ -24,11 +24,11 @@ from verify_rates._compare.answer.panels import (
     panels_of,
 )
 from verify_rates._compare.answer.races import Race
-from verify_rates._compare.answer.short import MAX_LINES, heading_of, warn_of_step_sizes
+from verify_rates._compare.answer.short_answer import MAX_LINES, heading_of, warn_of_step_sizes
 from verify_rates._compare.answer.tables import align_columns, describe_choice
 from verify_rates._compare.answer.winners import fastest
+from verify_rates._compare.number_formats import format_number, format_range, format_ratio
 from verify_rates._compare.question.grid import NETWORK, Cell
-from verify_rates._compare.words import format_number, format_range, format_ratio
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import COLUMNS, fitting, paragraphs, wrapped
 from verify_rates.theory._symbolic.vectors.hints import Hint

@@ -18,8 +18,8 @@ from typing import Protocol
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
 from verify_rates._compare.answer.winners import fastest
+from verify_rates._compare.number_formats import format_number, format_quantity
 from verify_rates._compare.question.grid import NETWORK, Cell, list_cells
-from verify_rates._compare.words import format_number, format_quantity
 
 
 class Map(Sweep, Protocol):

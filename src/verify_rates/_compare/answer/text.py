@@ -16,7 +16,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Protocol, TypeVar
 
 from verify_rates._compare.answer.result import Basis, Outcome, Point, Study
-from verify_rates._compare.words import format_quantity
+from verify_rates._compare.number_formats import format_quantity
 from verify_rates._support.lists import join_with_and
 from verify_rates.checks.reports._notes import counted
 

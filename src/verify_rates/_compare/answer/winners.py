@@ -26,7 +26,7 @@ from verify_rates._compare.answer.text import (
     wrap_item,
     write_verdict,
 )
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.lists import join_with_and
 from verify_rates.checks.reports._notes import counted
 

@@ -16,10 +16,10 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates._compare.question.values import as_list, as_number
-from verify_rates._support.rounded import round_to_digits
+from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import UsageError
-from verify_rates.theory._inputs.bends import BentBandwidth
-from verify_rates.theory._letters import units
+from verify_rates.theory._measurements.nonlinear_links import BentBandwidth
+from verify_rates.theory._notation import units
 
 LATENCIES, BANDWIDTHS = "1ms:10s:5", "100Mbit/s:100Gbit/s:4"  # the default ranges
 LATENCY, BANDWIDTH = "10ms", "10Gbit/s"  # the default values, beside a range of the other

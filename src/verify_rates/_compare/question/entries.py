@@ -18,17 +18,17 @@ from functools import cached_property
 from typing import cast, get_type_hints
 
 from verify_rates._arguments import userfile
-from verify_rates._compare.question.control import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
+from verify_rates._compare.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
 from verify_rates._compare.question.settings import Setting, delay_setting, listed_setting, local_steps_setting
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.question.values import as_list, as_numbers
 from verify_rates.errors import Unsupported, UsageError, found, whole
-from verify_rates.solvers._kinds import words_in
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers._specs import split_spec
-from verify_rates.solvers._traced.clock import clock_of
-from verify_rates.solvers._traced.graph import Hyper
-from verify_rates.solvers._traits import draws
+from verify_rates.solvers._step_inspection import words_in
+from verify_rates.solvers._tracing.graph import Hyper
+from verify_rates.solvers._tracing.time_dependence import clock_of
+from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.method import REGISTRY, Method, _BuiltIn, get_method
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.theory.claims import Claim, _refuse_namesake, claims

@@ -12,8 +12,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 
 from verify_rates._compare.question.axes import Axis, Link
+from verify_rates._compare.question.bandwidth_trace import Recording
 from verify_rates._compare.question.entries import Entry
-from verify_rates._compare.question.recording import Recording
 from verify_rates._compare.question.settings import BATCH_COUNTS
 from verify_rates._compare.question.values import as_numbers
 from verify_rates.errors import UsageError, whole

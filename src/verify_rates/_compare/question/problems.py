@@ -18,7 +18,7 @@ from verify_rates._compare.question.values import as_list, as_number
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import Dataset, get_data
-from verify_rates.problems._tasks import TARGETS, default_tasks
+from verify_rates.problems._default_tasks import TARGETS, default_tasks
 from verify_rates.problems.families.language import Language
 from verify_rates.solvers._losses import has_held_out
 from verify_rates.solvers._specs import option, split_spec

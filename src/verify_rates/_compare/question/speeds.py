@@ -11,11 +11,11 @@ import math
 from collections.abc import Iterable
 from typing import NamedTuple
 
+from verify_rates._compare.number_formats import format_quantity
 from verify_rates._compare.question.values import as_list, as_number
-from verify_rates._compare.words import format_quantity
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
-from verify_rates.theory._letters import units
+from verify_rates.theory._notation import units
 from verify_rates.theory._timeline.random_pace import mean_of, of_each_worker
 from verify_rates.theory._timeline.stragglers import varies
 

@@ -20,10 +20,10 @@ import numpy as np
 
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import Unsupported
-from verify_rates.problems._accumulated import accumulated, batches_of_full_pass, with_full_passes
-from verify_rates.problems._data.sharded import Sharded
-from verify_rates.problems._identity import fingerprint_of
-from verify_rates.problems._known import unknown
+from verify_rates.problems._data.sharded_problem import Sharded
+from verify_rates.problems._digest import fingerprint_of
+from verify_rates.problems._gradient_accumulation import accumulated, batches_of_full_pass, with_full_passes
+from verify_rates.problems._known_constants import unknown
 from verify_rates.problems.base import Problem
 from verify_rates.solvers._data_paths import without_options
 from verify_rates.solvers._engine.plan import Measure

@@ -11,8 +11,8 @@ from dataclasses import replace
 from verify_rates._compare.question.plan import LINEAR
 from verify_rates._compare.question.settings import without_batches
 from verify_rates._compare.runs.experiment import Experiment
-from verify_rates._compare.runs.scheduled import Schedules
-from verify_rates._compare.runs.tuning import guess_start
+from verify_rates._compare.runs.schedule_tuner import Schedules
+from verify_rates._compare.runs.step_size_search import guess_start
 from verify_rates.errors import UsageError
 
 

@@ -31,11 +31,11 @@ from verify_rates._compare.question.settings import (
     without_batches,
 )
 from verify_rates.errors import UsageError
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
-from verify_rates.theory._letters import units
-from verify_rates.theory._seconds.network import Network
-from verify_rates.theory._timeline.in_letters import entries_of
+from verify_rates.theory._notation import units
+from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._timeline.symbolic_timeline import entries_of
 from verify_rates.theory._timeline.tasks.periods import SOME_STEP
 from verify_rates.theory._timeline.traffic import _down, _graph, message_of, traffic
 from verify_rates.theory._timeline.warm_up import WarmUp, messages_by_step, warm_up_of

@@ -33,22 +33,22 @@ from verify_rates._compare.question.settings import (
     delta_setting,
 )
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.asynchronous import AsynchronousCosts
+from verify_rates._compare.runs.asynchronous_costs import AsynchronousCosts
 from verify_rates._compare.runs.costs import Costs
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.trace_costs import TraceCosts
-from verify_rates._work.kept import Kept
+from verify_rates._work.result_cache import Kept
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.problems._accumulated import is_noisy, most_samples
+from verify_rates.problems._gradient_accumulation import is_noisy, most_samples
 from verify_rates.solvers._models import method_on
-from verify_rates.solvers._own import is_own
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import Method, _BuiltIn, get_method
-from verify_rates.theory._letters import units
-from verify_rates.theory._seconds.network import Network
-from verify_rates.theory._timeline.in_letters import entries_of
+from verify_rates.theory._notation import units
+from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
+from verify_rates.theory._timeline.symbolic_timeline import entries_of
 
 SGD = _BuiltIn("gd")
 STOCHASTIC_OPERATIONS = frozenset({"grad", "grad_pair", "uneven_grad"})

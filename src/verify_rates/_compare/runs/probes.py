@@ -23,9 +23,9 @@ from verify_rates._compare.runs.experiment import SGD, Experiment
 from verify_rates._compare.runs.runner import FEW_STEPS, Runner
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
-from verify_rates.problems._accumulated import is_noisy
-from verify_rates.problems._known import NOTHING_KNOWN
-from verify_rates.solvers._traced.clock import clock_of
+from verify_rates.problems._gradient_accumulation import is_noisy
+from verify_rates.problems._known_constants import NOTHING_KNOWN
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.oracle import Oracle
 

@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
+from verify_rates._compare.number_formats import UNCOMPRESSED, format_number, format_percent, format_range
 from verify_rates._compare.question.settings import DELTA, Choice
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.probes import is_plain_sgd
-from verify_rates._compare.runs.tuning import Ending, Tuned
-from verify_rates._compare.words import UNCOMPRESSED, format_number, format_percent, format_range
-from verify_rates._support.rounded import round_to_digits
+from verify_rates._compare.runs.step_size_search import Ending, Tuned
+from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.solvers.topologies import get_topology
 
 BRIEF_LAGS = 4  # a run is brief within this many times the steps that a gradient is under way

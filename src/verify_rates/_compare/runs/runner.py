@@ -25,25 +25,25 @@ from typing import NamedTuple, cast
 import numpy as np
 from scipy import special
 
+from verify_rates._compare.number_formats import format_percent
 from verify_rates._compare.question.entries import DELAY
-from verify_rates._compare.question.errors import MEASURES, describe_error
+from verify_rates._compare.question.error_measures import MEASURES, describe_error
 from verify_rates._compare.question.messages import Messages
 from verify_rates._compare.question.plan import CONSTANT
 from verify_rates._compare.question.settings import DELTA, Choice, Settings, batches_of, hyper_parameters
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
-from verify_rates._compare.runs.growth import ends_far_above, is_rising
-from verify_rates._compare.words import format_percent
-from verify_rates._support.rounded import round_to_digits
-from verify_rates._work.kept import Kept
-from verify_rates._work.shared import shared_out
+from verify_rates._compare.runs.divergence import ends_far_above, is_rising
+from verify_rates._support.significant_digits import round_to_digits
+from verify_rates._work.process_pool import shared_out
+from verify_rates._work.result_cache import Kept
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._engine.proximal import NOT_SOLVED
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers._traits import draws
+from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS, index_bits
 from verify_rates.solvers.compressors.common import TopK

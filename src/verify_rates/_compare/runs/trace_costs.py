@@ -18,14 +18,14 @@ from collections.abc import Callable, Iterator
 import numpy as np
 
 from verify_rates._compare.question.axes import Link
-from verify_rates._compare.question.recording import Recording
+from verify_rates._compare.question.bandwidth_trace import Recording
 from verify_rates._compare.question.settings import Choice, Settings, batches_of
 from verify_rates._compare.runs.costs import Costs
 from verify_rates._compare.runs.runner import MAX_STEPS
-from verify_rates.solvers._kinds import every_word
-from verify_rates.solvers._traced.graph import Hyper
+from verify_rates.solvers._step_inspection import every_word
+from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
-from verify_rates.theory._seconds.network import Network
+from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline.networks import seconds_along
 from verify_rates.theory._timeline.question import Question, asked
 from verify_rates.theory._timeline.tasks.on_trace import Program, first_steps

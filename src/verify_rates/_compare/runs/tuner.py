@@ -18,12 +18,12 @@ from functools import partial
 
 from verify_rates._compare.question.plan import CONSTANT
 from verify_rates._compare.question.settings import Choice, Settings, batches_of
-from verify_rates._compare.runs import scheduled, tuning
+from verify_rates._compare.runs import schedule_tuner, step_size_search
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.runner import MAX_STEPS, Convergence, Record, Runner
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.special_case import SpecialCase
-from verify_rates._compare.runs.tuning import LUCKY, PATIENCE, Ending, Start, Tuned, guess_start
+from verify_rates._compare.runs.step_size_search import LUCKY, PATIENCE, Ending, Start, Tuned, guess_start
 from verify_rates.theory._quadratic.prediction import Prediction
 
 MAX_DISAGREEMENT = 1.5  # a prediction has failed if the run at its choice differs by a larger factor
@@ -62,7 +62,7 @@ class Tuner:
         self._first_gamma = first
         self._is_final = is_final
         self._special_case = special_case
-        self._gamma_tuning = tuning if experiment.plan.schedule == CONSTANT else scheduled  # a module
+        self._gamma_tuning = step_size_search if experiment.plan.schedule == CONSTANT else schedule_tuner  # a module
         self._eps = experiment.runner.eps(experiment.task)
         self._searched: dict[Choice, Tuned] = {}  # with the few seeds of the search
         self._search_steps: dict[Choice, float] = {}  # the steps of these searches
@@ -87,7 +87,7 @@ class Tuner:
 
         It has needed so many steps before, in a run of this length.
         """
-        expected = steps if self._gamma_tuning is tuning else scheduled.expected_steps_for(length)
+        expected = steps if self._gamma_tuning is step_size_search else schedule_tuner.expected_steps_for(length)
         runner, settings = self._runner_and_settings(choice)
         tuned = self._gamma_tuning.measure_at_or_below(
             runner, self._experiment.task, settings, self._eps, gamma, expected
@@ -197,7 +197,9 @@ class Tuner:
         """
         period = self._experiment.runner.steps_per_round(self._experiment.complete(choice))
         return (
-            self._gamma_tuning is tuning and choice in known and known[choice].convergence.steps <= FEW_ROUNDS * period
+            self._gamma_tuning is step_size_search
+            and choice in known
+            and known[choice].convergence.steps <= FEW_ROUNDS * period
         )
 
     def _measure(self, choice: Choice) -> None:

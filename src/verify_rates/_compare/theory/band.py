@@ -27,7 +27,7 @@ from verify_rates._compare.theory.promises import Promise
 from verify_rates._compare.theory.verdict import Verdict, find_verdict
 from verify_rates._compare.theory.worst_case import WorstCase
 from verify_rates._support.lists import join_with_and
-from verify_rates.theory._seconds.law import Law
+from verify_rates.theory._time_complexity.law import Law
 
 FITTED = (
     "A theorem's time comes from its proof, solved again and checked for the chosen values. "

@@ -22,18 +22,18 @@ import numpy as np
 import sympy as sp
 
 from verify_rates._compare.answer.result import Statement
+from verify_rates._compare.number_formats import format_condition
 from verify_rates._compare.question.entries import Entry
-from verify_rates._compare.question.errors import MEASURES, TAKES, describe_error
+from verify_rates._compare.question.error_measures import MEASURES, TAKES, describe_error
 from verify_rates._compare.question.messages import CONTRACTIVE, UNBIASED, Messages
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.settings import Settings
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.experiment import Experiment
-from verify_rates._compare.theory.bounded import BoundedMethod
-from verify_rates._compare.words import format_condition
-from verify_rates._guaranteed.laws import Sizes, law_at, law_for, of_sample
+from verify_rates._compare.theory.bounded_method import BoundedMethod
+from verify_rates._guarantees.laws import Sizes, law_at, law_for, of_sample
 from verify_rates._support.progress import shown
-from verify_rates._work.kept import Kept
+from verify_rates._work.result_cache import Kept
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.topologies import get_topology
@@ -42,10 +42,10 @@ from verify_rates.theory._lyapunov.job import NONLINEAR_WORDS
 from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind, require_words
 from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
-from verify_rates.theory._seconds.answer import InSeconds
-from verify_rates.theory._seconds.law import COUNTS, Law, renamed
-from verify_rates.theory._seconds.network import Network
 from verify_rates.theory._symbolic.scripts.script import Word
+from verify_rates.theory._time_complexity.answer import InSeconds
+from verify_rates.theory._time_complexity.law import COUNTS, Law, renamed
+from verify_rates.theory._time_complexity.step_price import Network
 
 LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
 OBVIOUS_CONDITIONS = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= -1 + 1/delta"}

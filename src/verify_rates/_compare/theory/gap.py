@@ -23,12 +23,12 @@ from functools import cached_property, partial
 from verify_rates._compare.answer.result import Basis, Exponent, Gap, Pending, Point, Study
 from verify_rates._compare.question.settings import BATCHES, without_batches
 from verify_rates._compare.question.task import Task
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 
 with later():
-    from verify_rates._compare.theory.bounded import BoundedMethod
+    from verify_rates._compare.theory.bounded_method import BoundedMethod
     from verify_rates._compare.theory.exponents import measure_exponents, run_at_best_step_size
-    from verify_rates._compare.theory.hard import make_hard_twin
+    from verify_rates._compare.theory.hard_tasks import make_hard_twin
     from verify_rates._compare.theory.promises import Promise, run_at_promised_step
     from verify_rates._compare.theory.worst_case import WorstCase
 

@@ -22,10 +22,10 @@ from typing import NamedTuple, cast
 
 from verify_rates._compare.answer.result import Outcome
 from verify_rates._compare.question.settings import Choice, without_batches
-from verify_rates._compare.theory.bounded import BoundedMethod
-from verify_rates._compare.theory.hard import HARD_TARGETS, make_hard_task
+from verify_rates._compare.theory.bounded_method import BoundedMethod
+from verify_rates._compare.theory.hard_tasks import HARD_TARGETS, make_hard_task
 from verify_rates._compare.theory.worst_case import WorstCase
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.checks.reports._notes import counted
 from verify_rates.theory._lyapunov.stored import stored_theorems
 

@@ -1,7 +1,7 @@
 """The worst case of one method on a class of problems, as a band of seconds with two edges.
 
 The upper edge (``find_upper_edge``) is the time that a bound promises.  A theorem or claim for all parameters is
-minimised over the settings and the step size.  A theorem then gets the constants that fit these values (``fitted.py``).
+minimised over the settings and the step size.  A theorem then gets the constants that fit these values (``fitted_constants.py``).
 Without such a formula, ``rate`` proves a bound for at most two choices of the settings.
 
 These searches are local, so two of them may differ a little on the same steps.  Where a method takes the steps of SGD,
@@ -37,18 +37,18 @@ from verify_rates._compare.question.settings import (
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.special_case import SpecialCase, find_sgd_case
-from verify_rates._compare.theory.bounded import BoundedMethod
+from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.bounds import find_bound
-from verify_rates._compare.theory.fitted import BETTER, Fitter
+from verify_rates._compare.theory.fitted_constants import BETTER, Fitter
 from verify_rates._compare.theory.promises import Promise
 from verify_rates._compare.theory.rates import has_bounded_steps, promise_of_rate
 from verify_rates.errors import Unsupported
 from verify_rates.theory._lyapunov.job import NONLINEAR_WORDS
-from verify_rates.theory._quadratic.forced import Forced
-from verify_rates.theory._quadratic.forced.search import ZOOMS
-from verify_rates.theory._seconds.answer import InSeconds
-from verify_rates.theory._seconds.best import least_seconds
-from verify_rates.theory._seconds.law import MOST_ROUNDS, OCTAVES
+from verify_rates.theory._quadratic.lower_bounds import Forced
+from verify_rates.theory._quadratic.lower_bounds.search import ZOOMS
+from verify_rates.theory._time_complexity.answer import InSeconds
+from verify_rates.theory._time_complexity.best_time import least_seconds
+from verify_rates.theory._time_complexity.law import MOST_ROUNDS, OCTAVES
 
 NO_RATE = "`rate` finds no bound that reaches the accuracy"
 WORSE = 1.05  # no larger batch is tried once the bound has risen by this factor

@@ -8,11 +8,11 @@ from typing import NamedTuple
 
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.text import upper_edge
-from verify_rates._compare.words import format_range
+from verify_rates._compare.number_formats import format_range
+from verify_rates._pages.claim_markdown import prose
 from verify_rates._pages.experiment.calls import with_bound
 from verify_rates._pages.experiment.gains import remarks_of, rough
-from verify_rates._pages.experiment.stored import BoundCurve, Stored
-from verify_rates._pages.words import prose
+from verify_rates._pages.experiment.stored_results import BoundCurve, Stored
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import Contender, Experiment

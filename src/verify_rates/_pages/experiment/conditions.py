@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from verify_rates._compare.words import format_quantity
+from verify_rates._compare.number_formats import format_quantity
 from verify_rates._pages.experiment.calls import LINK
 from verify_rates._pages.experiment.gains import Time
 

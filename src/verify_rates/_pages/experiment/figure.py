@@ -16,12 +16,12 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.answer.text import upper_edge
-from verify_rates._compare.words import format_quantity
+from verify_rates._compare.number_formats import format_quantity
 from verify_rates._pages.experiment.bounds import label_of, on_hard_functions, papers_claim, study_of
 from verify_rates._pages.experiment.calls import with_bound
 from verify_rates._pages.experiment.gains import Gain, Raced, value_shown
-from verify_rates._pages.experiment.opening import in_order
-from verify_rates._pages.experiment.stored import BoundCurve, Stored
+from verify_rates._pages.experiment.opening_race import in_order
+from verify_rates._pages.experiment.stored_results import BoundCurve, Stored
 from verify_rates._plots.canvas import new_figure
 from verify_rates.theory._experiment import Contender, Experiment
 

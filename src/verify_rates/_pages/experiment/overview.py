@@ -6,11 +6,11 @@ from collections.abc import Iterator, Mapping
 from types import ModuleType
 
 from verify_rates._compare.answer.winners import NEAR, TIE
+from verify_rates._pages.claim_markdown import prose
 from verify_rates._pages.experiment.gains import Gain, Raced
-from verify_rates._pages.experiment.opening import RULE, in_order
+from verify_rates._pages.experiment.opening_race import RULE, in_order
 from verify_rates._pages.experiment.section import condition, seconds_shown
-from verify_rates._pages.experiment.stored import Stored
-from verify_rates._pages.words import prose
+from verify_rates._pages.experiment.stored_results import Stored
 from verify_rates.theory.claims import Bounded
 
 INTRODUCTION = (

@@ -5,15 +5,15 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
-from verify_rates._compare.words import format_duration, format_number, format_settings
+from verify_rates._compare.number_formats import format_duration, format_number, format_settings
+from verify_rates._pages.claim_markdown import folded, prose
 from verify_rates._pages.experiment.bounds import about_the_bounds
 from verify_rates._pages.experiment.calls import calls_of
 from verify_rates._pages.experiment.conditions import conditions_of
 from verify_rates._pages.experiment.gains import Gain, Raced, Time, remarks_of, value_shown
 from verify_rates._pages.experiment.map import about_the_map
-from verify_rates._pages.experiment.opening import in_order, why_first
-from verify_rates._pages.experiment.stored import Stored
-from verify_rates._pages.words import folded, prose
+from verify_rates._pages.experiment.opening_race import in_order, why_first
+from verify_rates._pages.experiment.stored_results import Stored
 from verify_rates._support.lists import join_with_and
 from verify_rates.theory._experiment import Experiment, Race
 

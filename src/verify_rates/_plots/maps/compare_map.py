@@ -15,11 +15,11 @@ from matplotlib.patches import Patch, Rectangle
 from verify_rates._compare.answer import map_text
 from verify_rates._compare.answer.panels import Map, Panel, Source, format_tick, panels_of
 from verify_rates._compare.answer.races import Split
-from verify_rates._compare.words import YEAR, format_number
+from verify_rates._compare.number_formats import YEAR, format_number
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.compare_seconds import COLOURS, LETTERS_AN_INCH, TITLE_LETTERS_AN_INCH, problem_in_words
-from verify_rates._support.plain import no_formula
+from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import found
 
 TITLES = {Source.RUNS: "Tuned runs", Source.MODEL: "Predicted without a run", Source.BOUND: "Proved for the worst case"}

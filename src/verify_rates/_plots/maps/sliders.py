@@ -6,8 +6,8 @@ import base64
 import logging
 from typing import TYPE_CHECKING
 
+from verify_rates._compare.number_formats import format_quantity
 from verify_rates._compare.question.axes import Range, read_values
-from verify_rates._compare.words import format_quantity
 from verify_rates._plots.canvas import as_png
 from verify_rates.checks._processes import optional
 from verify_rates.errors import UsageError

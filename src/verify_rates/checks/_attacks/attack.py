@@ -31,14 +31,14 @@ from verify_rates.checks._attacks.faces.terms import (
     testable_faces,
 )
 from verify_rates.checks._attacks.growth.search import search_claim
+from verify_rates.checks._attacks.order_semantics import OrderReading
 from verify_rates.checks._attacks.orders import at_its_strictest, take_order_turn
 from verify_rates.checks._attacks.points.arenas import Arena, Exact, arenas
 from verify_rates.checks._attacks.points.border import Inquiry
+from verify_rates.checks._attacks.points.point_trials import candidates, tried
+from verify_rates.checks._attacks.points.point_trials import ratio as ratio
 from verify_rates.checks._attacks.points.record import Attack, Front
-from verify_rates.checks._attacks.points.tried import candidates, tried
-from verify_rates.checks._attacks.points.tried import ratio as ratio
-from verify_rates.checks._attacks.quantified.check import is_quantified
-from verify_rates.checks._attacks.reading import OrderReading
+from verify_rates.checks._attacks.quantifiers.check import is_quantified
 from verify_rates.checks._base.records import Values
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim

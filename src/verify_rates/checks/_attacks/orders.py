@@ -25,7 +25,7 @@ from verify_rates.checks._attacks.faces.climb import Climb
 from verify_rates.checks._attacks.faces.face import NO_BOUND, Face
 from verify_rates.checks._attacks.faces.terms import TURN_WORK, Turn, searched
 from verify_rates.checks._attacks.growth.finding import Finding
-from verify_rates.checks._attacks.growth.needs import (
+from verify_rates.checks._attacks.growth.needed_constant import (
     LONG_RUN,
     SUSPECT,
     TOO_LARGE,
@@ -34,21 +34,21 @@ from verify_rates.checks._attacks.growth.needs import (
     suspect_constant,
 )
 from verify_rates.checks._attacks.growth.search import constant_of
-from verify_rates.checks._attacks.growth.stepwise import GROWTH as GROWTH
-from verify_rates.checks._attacks.growth.stepwise import MAX_DECADES as MAX_DECADES
-from verify_rates.checks._attacks.growth.stepwise import RAY_WORK as RAY_WORK
-from verify_rates.checks._attacks.growth.stepwise import UNCONFIRMED, find_growth_on_ray
+from verify_rates.checks._attacks.growth.stepwise_growth import GROWTH as GROWTH
+from verify_rates.checks._attacks.growth.stepwise_growth import MAX_DECADES as MAX_DECADES
+from verify_rates.checks._attacks.growth.stepwise_growth import RAY_WORK as RAY_WORK
+from verify_rates.checks._attacks.growth.stepwise_growth import UNCONFIRMED, find_growth_on_ray
+from verify_rates.checks._attacks.order_semantics import READ, OrderReading
 from verify_rates.checks._attacks.points.summands import spelt_out, with_strict_conditions
-from verify_rates.checks._attacks.reading import READ, OrderReading
-from verify_rates.checks._attacks.small_problems.joined import search_all_problems
+from verify_rates.checks._attacks.small_problems.joint_finding import search_all_problems
 from verify_rates.checks._attacks.worst_cases import LENGTHS, worst_cases_at_doubling_n
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, hides_a_constant, names_in
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
 from verify_rates.errors import UsageError
-from verify_rates.theory._letters.of_claims import parse
-from verify_rates.theory._letters.own import asks_for_whole_rounds, quantifiers_in
-from verify_rates.theory._letters.table import SYMBOLS
+from verify_rates.theory._notation.claim_parser import parse
+from verify_rates.theory._notation.paper_notation import asks_for_whole_rounds, quantifiers_in
+from verify_rates.theory._notation.table import SYMBOLS
 from verify_rates.theory.claims import Claim, Point
 
 KIND = "constant"

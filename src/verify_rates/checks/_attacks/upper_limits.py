@@ -13,7 +13,7 @@ import sympy as sp
 
 from verify_rates.checks._attacks.growth.formulas import compact
 from verify_rates.checks._base.arithmetic import names_in, tree
-from verify_rates.theory._letters.of_claims import parse
+from verify_rates.theory._notation.claim_parser import parse
 
 
 class Limit(NamedTuple):

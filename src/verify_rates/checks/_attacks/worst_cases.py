@@ -21,14 +21,14 @@ from verify_rates.checks._attacks.faces.climb import STEP_SIZES
 from verify_rates.checks._attacks.faces.terms import VIOLATED, has_errors
 from verify_rates.checks._attacks.points.arenas import Exact, Ranges, possible_draws
 from verify_rates.checks._attacks.points.domain import START, Domain, Range
+from verify_rates.checks._attacks.points.point_trials import candidates
 from verify_rates.checks._attacks.points.record import Front
-from verify_rates.checks._attacks.points.tried import candidates
 from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import PART, Check, State, Verdict, outcome
-from verify_rates.checks._by_worst_case.exact import check_worst_case
+from verify_rates.checks._by_worst_case.exact_evidence import check_worst_case
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._traced.graph import Untraceable
+from verify_rates.solvers._tracing.graph import Untraceable
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import Kind
 from verify_rates.theory._symbolic.assumptions.classes import get_class

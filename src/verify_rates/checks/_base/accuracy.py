@@ -9,11 +9,11 @@ import math
 import numpy as np
 import sympy as sp
 
-from verify_rates.checks._base.ignored import ROUNDED
+from verify_rates.checks._base.ignored_symbols import ROUNDED
 from verify_rates.errors import UsageError
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.oracle import Oracle
-from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._notation.numbers import number
 from verify_rates.theory.claims import Point
 
 OF_A_VALUE, OF_A_POINT = 1e-14, 1e-13  # relative rounding

@@ -12,7 +12,7 @@ from functools import cache, partial
 from typing import TypeGuard, TypeVar
 
 from verify_rates.errors import UsageError
-from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._notation.numbers import number
 
 ROUNDING = 2e-15  # relative, forgiven where a condition allows equality
 NO_VALUE = (ArithmeticError, ValueError, UsageError)  # what a formula raises outside of its domain

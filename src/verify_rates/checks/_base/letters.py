@@ -8,21 +8,21 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from verify_rates.checks._base.accuracy import negative_by_rounding
-from verify_rates.checks._base.ignored import letters_in_texts, symbols_in
-from verify_rates.checks._base.meanings import without_start
+from verify_rates.checks._base.ambiguous_symbols import without_start
+from verify_rates.checks._base.ignored_symbols import letters_in_texts, symbols_in
 from verify_rates.checks._base.points import steps_of, whole
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import RTOL_RUN
 from verify_rates.errors import UsageError
-from verify_rates.solvers._kinds import check_kinds, words_that
 from verify_rates.solvers._sampling import samples_means
-from verify_rates.solvers._traits import Traits
+from verify_rates.solvers._step_inspection import check_kinds, words_that
+from verify_rates.solvers._word_traits import Traits
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters.numbers import holds, number
-from verify_rates.theory._letters.of_claims import parse, parse_condition
-from verify_rates.theory._letters.own import OF_METHOD, aliases_in
-from verify_rates.theory._letters.schedules import schedule
-from verify_rates.theory._letters.table import SYMBOLS
+from verify_rates.theory._notation.claim_parser import parse, parse_condition
+from verify_rates.theory._notation.numbers import holds, number
+from verify_rates.theory._notation.paper_notation import OF_METHOD, aliases_in
+from verify_rates.theory._notation.schedules import schedule
+from verify_rates.theory._notation.table import SYMBOLS
 from verify_rates.theory.claims import Claim, Point
 
 

@@ -12,7 +12,7 @@ from typing import get_type_hints
 
 from verify_rates.checks._base.arithmetic import is_number
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._inferred import sample_hypers
+from verify_rates.solvers._start_and_rounds import sample_hypers
 from verify_rates.solvers.method import Method
 
 TURNS_ON_PARABOLAS, MOST_TURNS = 40, 256  # exact expectations take no step with more than 40 gradients

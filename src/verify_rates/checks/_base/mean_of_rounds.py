@@ -10,7 +10,7 @@ from verify_rates.checks._base.records import Fields, Measure
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._symbolic.reachable.reach import period
+from verify_rates.theory._symbolic.reachable.invariants import period
 
 MEAN_OF_ROUNDS = "mean_of_rounds"
 

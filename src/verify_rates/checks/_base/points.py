@@ -10,12 +10,12 @@ from types import FunctionType
 from typing import TypeGuard
 
 from verify_rates.checks._base.arithmetic import hides_a_constant
-from verify_rates.checks._base.ignored import letters_in_texts
+from verify_rates.checks._base.ignored_symbols import letters_in_texts
 from verify_rates.errors import UsageError, nearest, real
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters.of_claims import require_known
-from verify_rates.theory._letters.own import Texts, quantifiers_in
-from verify_rates.theory._letters.table import SYMBOLS
+from verify_rates.theory._notation.claim_parser import require_known
+from verify_rates.theory._notation.paper_notation import Texts, quantifiers_in
+from verify_rates.theory._notation.table import SYMBOLS
 from verify_rates.theory.claims import RECIPE_KEYS, Claim, Name, Point
 
 UNLIKE = ("topology", "groups")  # of a worst case: workers that are not all alike

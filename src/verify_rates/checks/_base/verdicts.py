@@ -15,16 +15,16 @@ from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
 from typing import Any, SupportsFloat
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import plain
-from verify_rates._support.rounded import count_in_words, rounded
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import plain
+from verify_rates._support.significant_digits import count_in_words, rounded
+from verify_rates.checks._base.declaration_checks import BROKEN
 from verify_rates.checks._base.records import Json, Values
-from verify_rates.checks._base.trust import BROKEN
 from verify_rates.theory.claims import Claim, Point
 
 with later():
-    from verify_rates.checks._base.bowls import Plane
     from verify_rates.checks._base.pieces.problem import Small
+    from verify_rates.checks._base.plane_functions import Plane
     from verify_rates.checks._base.statistics import e_value
     from verify_rates.theory._quadratic.parabolas import Parabolas
 

@@ -5,15 +5,15 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from verify_rates._support.plain import plain
-from verify_rates.checks._base.ignored import ALWAYS, ROUNDED, free_names, letters_of
+from verify_rates._support.plain_data import plain
+from verify_rates.checks._base.ignored_symbols import ALWAYS, ROUNDED, free_names, letters_of
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.verdicts import RTOL_RUN
 from verify_rates.problems._sums.problem import as_term
 from verify_rates.problems._sums.terms import Term
 from verify_rates.solvers.oracle import Oracle
-from verify_rates.theory._letters.numbers import number
-from verify_rates.theory._letters.table import SYMBOLS
+from verify_rates.theory._notation.numbers import number
+from verify_rates.theory._notation.table import SYMBOLS
 from verify_rates.theory.claims import Claim, Point, Setting
 
 # A problem's constant may be at most, or at least, the claim's value.  Those in both lists must be equal to it.

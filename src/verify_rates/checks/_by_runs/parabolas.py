@@ -18,34 +18,34 @@ from dataclasses import replace
 
 import numpy as np
 
-from verify_rates.checks._base.allowance import count
+from verify_rates.checks._base.ambiguous_symbols import keep_defaults, without_start
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, names_in
-from verify_rates.checks._base.ignored import free_names, letters_in_texts, letters_of
+from verify_rates.checks._base.ignored_symbols import free_names, letters_in_texts, letters_of
 from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define, hyper_of, sample_of
 from verify_rates.checks._base.loops import turns_of, weight_of
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
-from verify_rates.checks._base.meanings import keep_defaults, without_start
-from verify_rates.checks._base.pieces.assumed import constant_of_parabolas
+from verify_rates.checks._base.pieces.assumption_constants import constant_of_parabolas
 from verify_rates.checks._base.pieces.kinds import is_smooth, letters_of_parabolas
 from verify_rates.checks._base.points import steps_of
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.statistics import e_value, trials_needed
 from verify_rates.checks._base.ties import impossible
 from verify_rates.checks._base.verdicts import LEVEL, RTOL_RUN, RTOL_SDP, Check, Verdict, outcome
+from verify_rates.checks._base.work_budget import count
 from verify_rates.checks._by_runs.membership import other_letter
 from verify_rates.checks._by_runs.runs import SIGNED, lowered, ratio_text
 from verify_rates.checks._by_runs.signs import never_negative
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._sums.terms import classes_around
-from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers._sampling import samples_means
+from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._quadratic.alike import enclose_alike
 from verify_rates.theory._quadratic.extremes import enclose_best, stays_in_box
-from verify_rates.theory._quadratic.halves import MAX_BEST_STEPS, MAX_READINGS, enclose
+from verify_rates.theory._quadratic.identical_workers import enclose_alike
 from verify_rates.theory._quadratic.parabolas import Measure, Parabolas, Run, Sample, TooLarge, sample
 from verify_rates.theory._quadratic.radius import radius_of
+from verify_rates.theory._quadratic.two_group_moments import MAX_BEST_STEPS, MAX_READINGS, enclose
 from verify_rates.theory.claims import COMPRESSORS, CONTRACTION, Claim, Point, Setting, letters_in
 
 KIND = "parabolas"

@@ -18,11 +18,13 @@ from typing import TypedDict
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.checks._base.accuracy import GAPS, accuracy_on, rounding_of_gap, slope_of, unit_of
+from verify_rates.checks._base.ambiguous_symbols import keep_defaults, without_start
 from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.control import damage
-from verify_rates.checks._base.ignored import free_names, letters_in_texts, letters_of
+from verify_rates.checks._base.declaration_checks import Broken, vouch
+from verify_rates.checks._base.ignored_symbols import free_names, letters_in_texts, letters_of
 from verify_rates.checks._base.letters import (
     NotApplicable,
     bound_of_run,
@@ -35,11 +37,9 @@ from verify_rates.checks._base.letters import (
 from verify_rates.checks._base.letters import bound_at as bound_at
 from verify_rates.checks._base.letters import words_of as words_of
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
-from verify_rates.checks._base.meanings import keep_defaults, without_start
 from verify_rates.checks._base.points import steps_of
 from verify_rates.checks._base.records import Arguments, Measure, Values
 from verify_rates.checks._base.statistics import e_value
-from verify_rates.checks._base.trust import Broken, vouch
 from verify_rates.checks._base.verdicts import RTOL_RUN, Check, State, no_evidence
 from verify_rates.checks._by_runs.membership import letters_of_terms, other_class, other_constant, other_letter
 from verify_rates.checks._by_runs.signs import never_negative
@@ -47,9 +47,9 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems._sums.terms import TERMS, Term
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers._own import is_own
 from verify_rates.solvers._sums import names_in_problem
 from verify_rates.solvers._tensors import TENSOR_WORDS, shapes_of
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method

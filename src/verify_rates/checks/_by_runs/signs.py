@@ -12,9 +12,9 @@ import sympy as sp
 
 from verify_rates.checks._base.records import Fields, Measure
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._operators.declared import OPERATORS, BuiltIn
-from verify_rates.solvers._traced.tracer import SIGNATURES
-from verify_rates.solvers._traits import Sign, traits_of
+from verify_rates.solvers._operators.declaration import OPERATORS, BuiltIn
+from verify_rates.solvers._tracing.tracer import SIGNATURES
+from verify_rates.solvers._word_traits import Sign, traits_of
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import World
 

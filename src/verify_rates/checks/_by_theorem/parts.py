@@ -29,7 +29,7 @@ from verify_rates.checks._by_theorem.signs import (
     keep_below,
     polynomial_conditions,
 )
-from verify_rates.proofs_check._writers.stating import question_for, varying
+from verify_rates.proofs_check._writers.theorem_fields import question_for, varying
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.statement import (
     STEP_SIZE,

@@ -23,9 +23,7 @@ from verify_rates.checks._attacks.points.summands import with_strict_conditions
 from verify_rates.checks._base.arithmetic import hides_a_constant
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._by_theorem.assumptions import ANY, Claimed, not_implied
-from verify_rates.checks._by_theorem.parts import Bound, Part
-from verify_rates.checks._by_theorem.proposals import proposals, rounded_up
-from verify_rates.checks._by_theorem.reading import (
+from verify_rates.checks._by_theorem.claim_as_rate import (
     COUNTS,
     LEAST,
     UNITS,
@@ -36,24 +34,26 @@ from verify_rates.checks._by_theorem.reading import (
     read,
     unit_of,
 )
+from verify_rates.checks._by_theorem.parts import Bound, Part
+from verify_rates.checks._by_theorem.proposals import proposals, rounded_up
 from verify_rates.checks._by_theorem.signs import GAMMA
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._checker.algebra.region import parameters_of
 from verify_rates.proofs_check._checker.check import accepted
 from verify_rates.proofs_check._checker.sentence import Accepted
 from verify_rates.proofs_check._checker.steps.problem import ERRORS
-from verify_rates.proofs_check._writers.stating import expression
+from verify_rates.proofs_check._writers.theorem_fields import expression
 from verify_rates.proofs_check._writers.theorems import certificate_of, require_subject
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.proofs_check.checker import read as read_certificate
-from verify_rates.theory._formulas import work
+from verify_rates.theory._closed_forms import work_budget
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.prover import prove
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, NoProof, Range, substituted, symbol
 from verify_rates.theory._symbolic.scripts.random_round import Letter
 from verify_rates.theory.claims import Claim
 
-KEPT = Path(__file__).with_name("kept")
+KEPT = Path(__file__).with_name("stored_proofs")
 MAX_HALVINGS = 5  # of a part
 SHARE_OF_A_TRY = 1 / 3  # of the time that is left
 SHARE_OF_VALUES = 1 / 2  # of the whole time, for single values of H or tau
@@ -95,7 +95,7 @@ class Source:
     faults: list[str] = field(default_factory=list)
 
     def __post_init__(self) -> None:
-        self._budget = work.Budget(self.seconds)
+        self._budget = work_budget.Budget(self.seconds)
 
     @property
     def left(self) -> float:

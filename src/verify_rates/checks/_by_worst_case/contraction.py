@@ -20,7 +20,7 @@ from verify_rates.proofs_check._writers.lyapunov import Stated
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.contraction import contraction
-from verify_rates.theory._lyapunov.numerical.lower_end import on_quadratics
+from verify_rates.theory._lyapunov.numerical.lower_bounds import on_quadratics
 from verify_rates.theory._lyapunov.numerical.programs import round_of
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.statement import Statement

@@ -8,24 +8,24 @@ from typing import NamedTuple
 
 import sympy as sp
 
-from verify_rates.checks._base.ignored import symbols_in
+from verify_rates.checks._base.ignored_symbols import symbols_in
 from verify_rates.checks._base.letters import NotApplicable, hyper_of
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
 from verify_rates.checks._base.records import Arguments, Values
 from verify_rates.checks._base.verdicts import WORST_CASE, Check, State, Verdict, outcome
-from verify_rates.checks._by_worst_case.exact import INFLATION
-from verify_rates.checks._by_worst_case.noisy import noise_is_covered, with_noise
+from verify_rates.checks._by_worst_case.exact_evidence import INFLATION
+from verify_rates.checks._by_worst_case.noisy_claims import noise_is_covered, with_noise
 from verify_rates.checks._by_worst_case.question import start_of
 from verify_rates.checks._by_worst_case.scope import uncovered
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check._writers.rate_certificates import certificate_of
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters.numbers import number
-from verify_rates.theory._letters.of_claims import parse
-from verify_rates.theory._letters.table import SYMBOLS
 from verify_rates.theory._lyapunov.rate import Claimed, prove_claimed, rate
-from verify_rates.theory._symbolic.reachable.reach import period
+from verify_rates.theory._notation.claim_parser import parse
+from verify_rates.theory._notation.numbers import number
+from verify_rates.theory._notation.table import SYMBOLS
+from verify_rates.theory._symbolic.reachable.invariants import period
 from verify_rates.theory.claims import Claim, Point, letters_in
 
 STARTS = {"smooth": "function_gap", "smooth_strongly_convex": "distance"}  # the D of a rate, by class

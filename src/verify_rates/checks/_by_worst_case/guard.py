@@ -27,7 +27,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind
-from verify_rates.theory._symbolic.interpreters.initial import Fall
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Fall
 from verify_rates.theory._worst_case.question import Question
 from verify_rates.theory.claims import Claim, Point
 

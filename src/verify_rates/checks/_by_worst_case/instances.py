@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from verify_rates.checks._base.letters import bound_at, hyper_of
 from verify_rates.checks._base.records import Arguments, Json, Values
-from verify_rates.checks._by_worst_case.noisy import as_recorded, unmet
+from verify_rates.checks._by_worst_case.noisy_claims import as_recorded, unmet
 from verify_rates.checks._by_worst_case.question import same, start_of, start_of_size, values_at
 from verify_rates.checks._by_worst_case.scope import other_sizes
 from verify_rates.checks._by_worst_case.starts import after_steps
@@ -15,7 +15,7 @@ from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 from verify_rates.theory._symbolic.assumptions.inputs import exact_hypers
-from verify_rates.theory._symbolic.reachable.reach import period
+from verify_rates.theory._symbolic.reachable.invariants import period
 from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory._worst_case.question import statement_of
 from verify_rates.theory.claims import Claim, Point

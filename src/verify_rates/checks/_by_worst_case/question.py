@@ -13,11 +13,11 @@ import math
 import numbers
 from dataclasses import replace
 
-from verify_rates._support.later import later
-from verify_rates.checks._base.ignored import ignored, letters_in_texts, letters_of, symbols_in
+from verify_rates._support.lazy_imports import later
+from verify_rates.checks._base.ambiguous_symbols import reads_dimension
+from verify_rates.checks._base.ignored_symbols import ignored, letters_in_texts, letters_of, symbols_in
 from verify_rates.checks._base.letters import NotApplicable, define, hyper_of, sample_of, words_of
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, over_rounds, stride_of
-from verify_rates.checks._base.meanings import reads_dimension
 from verify_rates.checks._base.points import steps_of, whole
 from verify_rates.checks._base.records import Arguments, Measure, Numbers, Values
 from verify_rates.checks._base.verdicts import RTOL_RUN
@@ -31,12 +31,12 @@ from verify_rates.checks._by_worst_case.scope import (
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._sums import require_names
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters.numbers import number
+from verify_rates.theory._notation.numbers import number
 from verify_rates.theory._sums import as_arguments, with_numbers
-from verify_rates.theory._symbolic.assemble import deviations_idle
+from verify_rates.theory._symbolic.assembly import deviations_idle
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 from verify_rates.theory._symbolic.assumptions.inputs import exact_hypers
-from verify_rates.theory._symbolic.reachable.reach import start_of_runs
+from verify_rates.theory._symbolic.reachable.invariants import start_of_runs
 from verify_rates.theory._worst_case.question import assumed, question_of
 from verify_rates.theory._worst_case.symbols import symbols_of
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point, letters_in

@@ -20,23 +20,23 @@ from typing import NamedTuple, SupportsFloat
 import numpy as np
 from numpy.typing import ArrayLike
 
-from verify_rates.checks._base.ignored import letters_in_texts, letters_of, symbols_in
+from verify_rates.checks._base.ignored_symbols import letters_in_texts, letters_of, symbols_in
 from verify_rates.checks._base.letters import NotApplicable, bound_at, define, hyper_of, words_of, words_with
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import RTOL_RUN, RTOL_SDP
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._kinds import repeats
-from verify_rates.solvers._operators.declared import name_of
+from verify_rates.solvers._operators.declaration import name_of
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers._traits import traits_of
+from verify_rates.solvers._step_inspection import repeats
+from verify_rates.solvers._word_traits import traits_of
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters.numbers import number
-from verify_rates.theory._letters.of_claims import parse
+from verify_rates.theory._notation.claim_parser import parse
+from verify_rates.theory._notation.numbers import number
 from verify_rates.theory._sdp.backends import clarabel_dual
 from verify_rates.theory._sdp.rows import RowKind
-from verify_rates.theory._symbolic.assemble import deviations_idle
+from verify_rates.theory._symbolic.assembly import deviations_idle
 from verify_rates.theory._symbolic.assumptions.classes import get_class
-from verify_rates.theory._symbolic.reachable.reach import period, require_repeating
+from verify_rates.theory._symbolic.reachable.invariants import period, require_repeating
 from verify_rates.theory._symbolic.vectors.algebra import Form
 from verify_rates.theory._worst_case.program import program_of
 from verify_rates.theory._worst_case.question import question_of

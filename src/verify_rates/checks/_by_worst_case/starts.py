@@ -8,7 +8,7 @@ from verify_rates.checks._base.records import Arguments, Fields, Measure
 from verify_rates.errors import Unsupported
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.words import require
-from verify_rates.theory._symbolic.interpreters.initial import Fall
+from verify_rates.theory._symbolic.interpreters.initial_conditions import Fall
 from verify_rates.theory._symbolic.interpreters.steps import at_exact, taken
 
 

@@ -17,23 +17,23 @@ from importlib import metadata
 from pathlib import Path
 
 from verify_rates._arguments.userfile import digest, local_sources
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import SCHEMA_VERSION
 from verify_rates.checks._by_theorem.budget import seconds_for
 from verify_rates.errors import UsageError
 from verify_rates.solvers._data_paths import paths_in
-from verify_rates.solvers._kernels.cache import function_key, values_key
+from verify_rates.solvers._kernels.cache_keys import function_key, values_key
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._sums import names_in_problem
-from verify_rates.solvers._traced.program import Program
+from verify_rates.solvers._tracing.program import Program
 from verify_rates.solvers.method import methods
 from verify_rates.theory.claims import Claim, Point, claims, path_of
 
 with later():
     from verify_rates.problems import problems
     from verify_rates.problems._sums import terms
-    from verify_rates.solvers._inferred import sample_hypers
+    from verify_rates.solvers._start_and_rounds import sample_hypers
     from verify_rates.solvers.compressors import compressors
     from verify_rates.solvers.topologies.fixed_graphs import own_topology
 

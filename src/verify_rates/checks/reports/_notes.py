@@ -6,11 +6,11 @@ import math
 import re
 from collections.abc import Iterator, Sequence
 
-from verify_rates.checks._base.meanings import without_start
+from verify_rates.checks._base.ambiguous_symbols import without_start
 from verify_rates.checks._base.verdicts import PART, PASSES, State, Verdict
+from verify_rates.checks.reports._attribution import Standing, amounts_to, is_ours, standing
+from verify_rates.checks.reports._coverage import essentials, what_was_tried
 from verify_rates.checks.reports._paper_letters import in_paper_letters, own_letters
-from verify_rates.checks.reports._standing import Standing, amounts_to, is_ours, standing
-from verify_rates.checks.reports._tried import essentials, what_was_tried
 from verify_rates.checks.reports.result import Result
 from verify_rates.solvers.method import methods
 from verify_rates.theory._symbolic.assumptions.sentences import listed

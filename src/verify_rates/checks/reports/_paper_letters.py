@@ -8,8 +8,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from verify_rates.theory._letters.meanings import LETTERS
-from verify_rates.theory._letters.own import ROUNDS, OwnLetters, renamings
+from verify_rates.theory._notation.meanings import LETTERS
+from verify_rates.theory._notation.paper_notation import ROUNDS, OwnLetters, renamings
 from verify_rates.theory.claims import Claim
 
 STEPS = "N_steps"  # our N, if a paper has no name for it and uses N for something else

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from verify_rates._support import views
-from verify_rates._support.later import later
-from verify_rates._support.plain import plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import plain
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import Check, State, Verdict
 from verify_rates.checks.reports.result import Result
@@ -17,10 +17,10 @@ from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim
 
 with later():
-    from verify_rates.checks._programs import answer as wording
-    from verify_rates.checks._programs.script import write_script
-    from verify_rates.checks._programs.searching import findings
-    from verify_rates.checks._programs.witness import to_witness
+    from verify_rates.checks._theorem_functions import answer as wording
+    from verify_rates.checks._theorem_functions.script import write_script
+    from verify_rates.checks._theorem_functions.search import findings
+    from verify_rates.checks._theorem_functions.witness import to_witness
     from verify_rates.checks.reports.witness import Replay, replay, stored
 
 if TYPE_CHECKING:

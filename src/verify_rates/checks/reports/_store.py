@@ -16,7 +16,7 @@ from verify_rates.checks.reports._keys import package_digest as package_digest
 from verify_rates.checks.reports._keys import self_contained as self_contained
 from verify_rates.checks.reports._keys import versions as versions
 from verify_rates.checks.reports.result import Result
-from verify_rates.solvers._kernels.cache import root as cache_folder
+from verify_rates.solvers._kernels.cache_keys import root as cache_folder
 from verify_rates.theory.claims import Claim, Point
 
 

@@ -12,15 +12,15 @@ from importlib import resources
 from pathlib import Path
 
 from verify_rates._support import views
-from verify_rates._support.later import later
-from verify_rates._support.plain import answer_first, plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import answer_first, plain
 from verify_rates._support.screen import wrapped
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import SCHEMA_VERSION, TERM_BY_TERM, State, Verdict, kinds_in_words
 from verify_rates.checks.reports import _notes as notes
-from verify_rates.checks.reports import _short as short
+from verify_rates.checks.reports import _short_answer as short
+from verify_rates.checks.reports._attribution import Standing, is_ours, premises_met, standing, verdict_words
 from verify_rates.checks.reports._keys import versions
-from verify_rates.checks.reports._standing import Standing, is_ours, premises_met, standing, verdict_words
 from verify_rates.checks.reports._statements import StatementResult, group_by_theorem
 from verify_rates.checks.reports._store import write_atomically
 from verify_rates.checks.reports.result import Result

@@ -6,8 +6,8 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import plain
 from verify_rates._support.views import Typeset
 from verify_rates.checks._attacks.points.record import Attack
 from verify_rates.checks._base.records import Json
@@ -17,7 +17,7 @@ from verify_rates.theory.claims import Claim, claims
 
 with later():
     from verify_rates.checks._attacks.orders import at_its_strictest
-    from verify_rates.checks.reports._counterexamples.written import in_words, script_of
+    from verify_rates.checks.reports._counterexamples.text_and_script import in_words, script_of
     from verify_rates.checks.reports.witness import Replay, replay, stored
     from verify_rates.proofs_check.lean import library
 

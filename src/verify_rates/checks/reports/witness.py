@@ -10,13 +10,13 @@ from pathlib import Path
 from types import FunctionType
 from typing import Any
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import plain
+from verify_rates.checks._base.declaration_checks import Broken
 from verify_rates.checks._base.records import Json
-from verify_rates.checks._base.trust import Broken
 from verify_rates.checks._base.verdicts import WORST_CASE, Check, Verdict, outcome
 from verify_rates.checks._by_runs.formula import check_formula
-from verify_rates.checks._programs.theorem import Theorem, collect_theorems
+from verify_rates.checks._theorem_functions.theorem import Theorem, collect_theorems
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import RELATIONS, Claim, Point, claims, collect
 
@@ -30,9 +30,9 @@ with later():
     from verify_rates.checks._by_runs.plane.check import check_plane
     from verify_rates.checks._by_runs.runs import measured, recipe
     from verify_rates.checks._by_runs.small.check import check_small
-    from verify_rates.checks._by_worst_case.exact import check_worst_case, replay_instance
-    from verify_rates.checks._programs.witness import repeat_witness
-    from verify_rates.checks.reports._counterexamples.stated import claim_of, stated
+    from verify_rates.checks._by_worst_case.exact_evidence import check_worst_case, replay_instance
+    from verify_rates.checks._theorem_functions.witness import repeat_witness
+    from verify_rates.checks.reports._counterexamples.claim_data import claim_of, stated
 
 VERSION = 2  # of the content of a witness file
 # The release refuted these by misreading their sources.  Its witnesses are about the old readings.

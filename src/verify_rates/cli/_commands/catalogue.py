@@ -5,9 +5,9 @@ from __future__ import annotations
 import click
 
 from verify_rates._arguments.userfile import load_all
-from verify_rates._browse.printed import printed, printed_facts
-from verify_rates._support.later import later
-from verify_rates._support.plain import answer_first
+from verify_rates._browse.entry_labels import printed, printed_facts
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import answer_first
 from verify_rates.cli._common.options import AS_JSON, FROM
 from verify_rates.cli._common.output import print_facts, print_json, print_rows
 from verify_rates.cli._front import main

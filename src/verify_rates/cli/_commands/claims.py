@@ -18,8 +18,8 @@ from typing import Any
 import click
 
 from verify_rates._arguments.userfile import load_all, measure
-from verify_rates._support.later import later
-from verify_rates._support.plain import answer_first, plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import answer_first, plain
 from verify_rates._support.screen import in_columns
 from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NATURAL, OUTPUT
 from verify_rates.cli._common.output import print_json, print_table, say, writable
@@ -33,7 +33,7 @@ with later():
     from verify_rates.checks._base.verdicts import Verdict
     from verify_rates.checks._by_function import split_off_theorems
     from verify_rates.checks._pipeline import select
-    from verify_rates.checks._programs.theorem import collect_theorems
+    from verify_rates.checks._theorem_functions.theorem import collect_theorems
     from verify_rates.checks.reports import _notes as notes
     from verify_rates.checks.reports import _store as store
     from verify_rates.checks.reports import witness
@@ -44,7 +44,7 @@ with later():
     from verify_rates.checks.reports.result import Result
     from verify_rates.checks.reports.witness import close, read
     from verify_rates.cli._common.progress import FirstVerdicts, Progress
-    from verify_rates.solvers._kernels.cache import root as cache_folder
+    from verify_rates.solvers._kernels.cache_keys import root as cache_folder
     from verify_rates.theory._worst_case.instances.instance import Instance
     from verify_rates.theory.claims import collect
 

@@ -12,8 +12,7 @@ import click
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import split
 from verify_rates._support.garbage import collected_rarely, skip_last_collection
-from verify_rates._support.later import later
-from verify_rates.cli._common.measured import Measured, _rest_of_network
+from verify_rates._support.lazy_imports import later
 from verify_rates.cli._common.options import (
     _DATA,
     _WEIGHTS,
@@ -28,6 +27,7 @@ from verify_rates.cli._common.options import (
     Value,
 )
 from verify_rates.cli._common.output import print_json, say
+from verify_rates.cli._common.quantity_options import Measured, _rest_of_network
 from verify_rates.cli._front import main
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._symbolic.vectors.hints import in_shell

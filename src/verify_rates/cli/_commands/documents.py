@@ -8,19 +8,19 @@ from typing import TYPE_CHECKING
 import click
 
 from verify_rates._arguments.userfile import load_all
-from verify_rates._support.later import later
-from verify_rates.cli._common.measured import Measured
+from verify_rates._support.lazy_imports import later
 from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NUMBER
 from verify_rates.cli._common.output import print_json, say
-from verify_rates.cli._common.waiting import doing
+from verify_rates.cli._common.quantity_options import Measured
+from verify_rates.cli._common.status_line import doing
 from verify_rates.cli._front import main
 
 with later():
-    from verify_rates._pages.write import write_pages
+    from verify_rates._pages.page_writer import write_pages
     from verify_rates._plots.files import figures as make
 
 if TYPE_CHECKING:
-    from verify_rates._pages.write import Written
+    from verify_rates._pages.page_writer import Written
     from verify_rates._plots.files import Made
 
 

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import click
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.cli._common.options import AS_JSON
 from verify_rates.cli._common.output import print_json
 from verify_rates.cli._front import main

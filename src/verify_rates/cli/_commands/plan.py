@@ -11,12 +11,12 @@ import click
 
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import hyper, number, split
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.screen import in_columns
 from verify_rates.cli._commands.times import NETWORK
-from verify_rates.cli._common.measured import Measured, network, network_with_places
 from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NUMBER, PICTURE, Output
 from verify_rates.cli._common.output import say
+from verify_rates.cli._common.quantity_options import Measured, network, network_with_places
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import split_spec
@@ -24,10 +24,10 @@ from verify_rates.solvers.method import home, methods
 from verify_rates.theory._symbolic.vectors.hints import Hint, in_shell
 
 with later():
-    from verify_rates.theory._choose import door
-    from verify_rates.theory._choose.options import Decision
-    from verify_rates.theory._choose.planner import Plan
-    from verify_rates.theory._choose.utilisation import Utilisation
+    from verify_rates.theory._planning import plan as door
+    from verify_rates.theory._planning.options import Decision
+    from verify_rates.theory._planning.planner import Plan
+    from verify_rates.theory._planning.utilisation import Utilisation
 
 OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 

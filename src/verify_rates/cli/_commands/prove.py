@@ -13,7 +13,7 @@ from click.core import ParameterSource
 import verify_rates
 from verify_rates._arguments.userfile import load_all, measure
 from verify_rates._arguments.values import split
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.cli._commands.worst_cases import CASE_NAMES, _posed, of_one_case
 from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, OUTPUT, PAIRS
 from verify_rates.cli._common.output import print_json, print_rows, say

@@ -10,7 +10,7 @@ import click
 import verify_rates
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import split
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted
 from verify_rates._support.screen import in_columns
 from verify_rates.cli._commands.worst_cases import AHEAD, _command, _posed, _written
@@ -20,10 +20,10 @@ from verify_rates.cli._common.latex import PaperOptions, for_a_paper
 from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NUMBER, OUTPUT, PAIRS
 from verify_rates.cli._common.output import print_facts, print_json, print_short, say
 from verify_rates.cli._common.seconds import in_seconds, network_taken_from, on_a_network
-from verify_rates.cli._common.waiting import doing
+from verify_rates.cli._common.status_line import doing
 from verify_rates.cli._front import Command, main
 from verify_rates.errors import Unsupported
-from verify_rates.theory._letters.told import ROOM
+from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._symbolic.assumptions.table import Analysis
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
@@ -33,7 +33,7 @@ with later():
 
 if TYPE_CHECKING:
     from verify_rates.theory._lyapunov.rate_result import Rate
-    from verify_rates.theory._seconds.answer import InSeconds
+    from verify_rates.theory._time_complexity.answer import InSeconds
 
 NO_BOUND = 4
 MAIN_OPTIONS = {

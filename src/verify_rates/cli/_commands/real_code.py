@@ -9,7 +9,7 @@ import click
 import verify_rates
 from verify_rates._arguments.userfile import load, load_all
 from verify_rates._arguments.values import split
-from verify_rates._support.plain import answer_first
+from verify_rates._support.plain_data import answer_first
 from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, NUMBER, PAIRS
 from verify_rates.cli._common.output import print_json
 from verify_rates.cli._front import main

@@ -10,10 +10,9 @@ import verify_rates
 from verify_rates._arguments.userfile import load_all, measure
 from verify_rates._arguments.values import split
 from verify_rates._plots.history import X_LABELS, draw_history
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing as counting
 from verify_rates._support.screen import COLUMNS, Table, fitting, in_columns, paragraphs, wrapped
-from verify_rates.cli._common.measured import Measured
 from verify_rates.cli._common.options import (
     _DATA,
     _WEIGHTS,
@@ -29,14 +28,15 @@ from verify_rates.cli._common.options import (
     PICTURE,
 )
 from verify_rates.cli._common.output import print_facts, print_json, print_rows, print_short, say
-from verify_rates.cli._common.waiting import doing
+from verify_rates.cli._common.quantity_options import Measured
+from verify_rates.cli._common.status_line import doing
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError, found
-from verify_rates.theory._letters.told import ROOM, of_measure
+from verify_rates.theory._notation.result_base import ROOM, of_measure
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 if TYPE_CHECKING:
-    from verify_rates._guaranteed.curves import Guarantee
+    from verify_rates._guarantees.curves import Guarantee
     from verify_rates.solvers._engine.history import History
 
 with later():

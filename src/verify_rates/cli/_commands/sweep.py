@@ -12,11 +12,11 @@ import click
 
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import split
-from verify_rates._support.later import later
-from verify_rates._support.plain import answer_first
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import answer_first
 from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, OUTPUT, PAIRS, PICTURE
 from verify_rates.cli._common.output import print_json, print_rows, say
-from verify_rates.cli._common.waiting import doing
+from verify_rates.cli._common.status_line import doing
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError, found
 from verify_rates.solvers.measures import MEASURES
@@ -29,7 +29,7 @@ with later():
 
     from verify_rates import _sweeps as sweeps
     from verify_rates._plots.sweep import draw_sweep
-    from verify_rates.theory._letters import told
+    from verify_rates.theory._notation import result_base
 
 KEYS = (
     "steps",
@@ -128,7 +128,7 @@ def sweep(
             if measure != "simulate" and "zeta2_star" not in axes
             else ""
         )
-        unchecked = f" Worst cases are {told.UNCHECKED}." if measure == "worst-case" else ""
+        unchecked = f" Worst cases are {result_base.UNCHECKED}." if measure == "worst-case" else ""
         defaults = "with that command's defaults for all other keys"
         say(f"note: value is {value} from '{measure}', {defaults}.{shared}{unchecked}")
     if bad := [row["status"] for row in rows if row["status"].startswith((sweeps.REFUSED, "failed", "inaccurate"))]:

@@ -6,15 +6,15 @@ from collections import Counter
 
 import click
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import answer_first
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import answer_first
 from verify_rates.cli._common.options import AS_JSON
 from verify_rates.cli._common.output import print_json, print_rows, say
 from verify_rates.cli._front import main
 from verify_rates.errors import found
 
 with later():
-    from verify_rates.checks import _theorems as table
+    from verify_rates.checks import _tightness_table as table
 
 LEGEND = """ratio: bound / worst case in one short example; 1 is exact. For a factor, \
 2 means twice the steps that are needed.

@@ -12,8 +12,10 @@ import click
 import verify_rates
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import hyper, split, without_constants
-from verify_rates._support.later import later
-from verify_rates.cli._common.measured import (
+from verify_rates._support.lazy_imports import later
+from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NUMBER, OUTPUT, PAIRS, PICTURE
+from verify_rates.cli._common.output import print_json, print_short, writable
+from verify_rates.cli._common.quantity_options import (
     Measured,
     file_and_rest,
     network,
@@ -22,20 +24,19 @@ from verify_rates.cli._common.measured import (
     notes_unless_refused,
     profile,
 )
-from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NUMBER, OUTPUT, PAIRS, PICTURE
-from verify_rates.cli._common.output import print_json, print_short, writable
 from verify_rates.cli._front import main
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._letters.told import Brief
+from verify_rates.theory._notation.result_base import Brief
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 with later():
     import numpy as np
 
-    from verify_rates.theory._inputs import measured, traces
-    from verify_rates.theory._inputs.traces import outage
-    from verify_rates.theory._seconds.network import Network
+    from verify_rates.theory._measurements import link_fit as measured
+    from verify_rates.theory._measurements import traces
+    from verify_rates.theory._measurements.traces import outage
+    from verify_rates.theory._time_complexity.step_price import Network
     from verify_rates.theory._timeline import collectives, pipelines, question
     from verify_rates.theory._timeline.asynchronous.line import AsynchronousTimeLine
     from verify_rates.theory._timeline.coins import expected_time

@@ -16,11 +16,10 @@ import click
 import verify_rates
 from verify_rates._arguments.userfile import load_all, measure
 from verify_rates._arguments.values import split
-from verify_rates._support.later import later
-from verify_rates._support.plain import answer_first
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import answer_first
 from verify_rates.cli._common.assumptions import assumptions_of
 from verify_rates.cli._common.latex import PaperOptions, for_a_paper
-from verify_rates.cli._common.meanings import explained
 from verify_rates.cli._common.options import (
     AS_JSON,
     COUNT,
@@ -33,7 +32,8 @@ from verify_rates.cli._common.options import (
     PICTURE,
 )
 from verify_rates.cli._common.output import print_facts, print_json, print_short, say, tell
-from verify_rates.cli._common.waiting import doing
+from verify_rates.cli._common.row_legends import explained
+from verify_rates.cli._common.status_line import doing
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers.words import UNBIASED
@@ -42,7 +42,7 @@ from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 with later():
     from verify_rates.proofs_check import checker
-    from verify_rates.proofs_check._listing.alone import checked_alone, needs_code
+    from verify_rates.proofs_check._listing.standalone_check import checked_alone, needs_code
     from verify_rates.proofs_check._writers.certificates import confirm, to_prove, write
     from verify_rates.proofs_check._writers.rate_certificates import certificate_of
     from verify_rates.proofs_check._writers.trace import conditions

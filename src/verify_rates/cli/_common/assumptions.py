@@ -8,7 +8,7 @@ from typing import TypeVar
 import click
 from click.core import ParameterSource
 
-from verify_rates._support.ignored import Default
+from verify_rates._support.ignored_warning import Default
 from verify_rates.cli._common.options import COUNT, HETEROGENEITY, NUMBER, WORKERS
 from verify_rates.theory._symbolic.assumptions.table import Analysis, Declared, Written, taken_by
 

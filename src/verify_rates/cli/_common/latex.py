@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING, Protocol, TypeVar
 
 import click
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.screen import in_columns
 from verify_rates.cli._common.options import NUMBER, OUTPUT
 from verify_rates.cli._common.output import say
-from verify_rates.cli._common.waiting import doing
+from verify_rates.cli._common.status_line import doing
 from verify_rates.errors import Unsupported, UsageError
 
 with later():
-    from verify_rates.theory._formulas import formula as formulas
+    from verify_rates.theory._closed_forms import formula as formulas
 
 if TYPE_CHECKING:
-    from verify_rates.theory._formulas.formula import Formula
+    from verify_rates.theory._closed_forms.formula import Formula
     from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
     from verify_rates.theory._typeset.text import Block, Latex
 

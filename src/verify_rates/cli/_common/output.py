@@ -14,10 +14,10 @@ from typing import Any, TextIO
 
 import click
 
-from verify_rates._support.later import later
-from verify_rates._support.plain import plain
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.plain_data import plain
 from verify_rates._support.screen import in_columns, wrapped
-from verify_rates.cli._common.meanings import explained
+from verify_rates.cli._common.row_legends import explained
 from verify_rates.errors import UsageError
 from verify_rates.theory._symbolic.vectors.hints import Hint, in_shell
 
@@ -156,7 +156,7 @@ def print_short(answer: str, *last_words: str) -> None:
 
 
 def tell(found: Any, as_json: bool) -> None:
-    """A :class:`verify_rates.theory._letters.told.Told`: as JSON, or as text with its facts."""
+    """A :class:`verify_rates.theory._notation.result_base.Told`: as JSON, or as text with its facts."""
     if as_json:
         return print_json(found.to_dict())
     click.echo(in_shell(str(found)))

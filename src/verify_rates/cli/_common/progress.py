@@ -13,7 +13,7 @@ from typing import Any, Self
 
 import click
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import has_bar, is_wanted
 from verify_rates.cli._common.output import say
 from verify_rates.theory._symbolic.vectors.hints import in_shell

@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import click
 
-from verify_rates._support.later import later
-from verify_rates.cli._common.measured import Measured, network
-from verify_rates.cli._common.waiting import doing
+from verify_rates._support.lazy_imports import later
+from verify_rates.cli._common.quantity_options import Measured, network
+from verify_rates.cli._common.status_line import doing
 from verify_rates.errors import UsageError
 
 if TYPE_CHECKING:
     from verify_rates.theory._lyapunov.rate_result import Rate
     from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
-    from verify_rates.theory._seconds.answer import InSeconds
+    from verify_rates.theory._time_complexity.answer import InSeconds
 
 with later():
-    from verify_rates.theory._seconds.network import Network
+    from verify_rates.theory._time_complexity.step_price import Network
 
 Command = TypeVar("Command", bound=Callable[..., object])
 OPTIONS = (

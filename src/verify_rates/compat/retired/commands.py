@@ -11,7 +11,7 @@ from typing import Any
 
 import click
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.cli._common.options import Value
 from verify_rates.errors import UsageError, nearest
 
@@ -19,11 +19,11 @@ with later():
     import numpy as np
 
     from verify_rates._arguments.values import hyper
-    from verify_rates.cli._common.measured import Measured
     from verify_rates.cli._common.output import say
+    from verify_rates.cli._common.quantity_options import Measured
     from verify_rates.problems import get_problem
-    from verify_rates.theory._inputs.links import read_links
-    from verify_rates.theory._inputs.measured import fit
+    from verify_rates.theory._measurements.link_fit import fit
+    from verify_rates.theory._measurements.links import read_links
     from verify_rates.theory.claims import Claim
 
 

@@ -17,8 +17,8 @@ import numpy as np
 from numba.core import config
 
 from verify_rates import problems, solvers
-from verify_rates.solvers._kernels.cache import function_key, root, shared_key
-from verify_rates.solvers._kernels.kept import KEEP_DAYS, kept
+from verify_rates.solvers._kernels.cache_keys import function_key, root, shared_key
+from verify_rates.solvers._kernels.kernel_cache import KEEP_DAYS, kept
 
 # Plain records.  The engine now keeps its world in one array and does not read them.
 CompiledWorld = namedtuple(

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from verify_rates.solvers.words import World
-from verify_rates.theory._formulas.field import Combination, Quotient
-from verify_rates.theory._formulas.forms import Form, Part, Vector, part_of
-from verify_rates.theory._formulas.reading import Problem
-from verify_rates.theory._formulas.scripted import Fact, NamedWorld, setting_in_letters
+from verify_rates.theory._closed_forms.field import Combination, Quotient
+from verify_rates.theory._closed_forms.forms import Form, Part, Vector, part_of
+from verify_rates.theory._closed_forms.round_inequalities import Fact, NamedWorld, setting_in_letters
+from verify_rates.theory._closed_forms.symbolic_round import Problem
 from verify_rates.theory._symbolic.scripts.script import Call, Word
 from verify_rates.theory._symbolic.vectors.algebra import exact, literal
 

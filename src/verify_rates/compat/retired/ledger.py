@@ -15,7 +15,7 @@ from functools import cached_property
 from typing import NamedTuple
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.latex import symbol
+from verify_rates.solvers._tracing.latex import symbol
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._symbolic.scripts.random_round import SETTLED_DEVIATIONS, Condition, Products, RandomRound
 from verify_rates.theory._symbolic.scripts.script import combined, deviations, means

@@ -9,13 +9,13 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.plain import Plain
+from verify_rates._support.plain_data import Plain
 from verify_rates.errors import UsageError
 from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.theory._choose.closed_loop import Course, Policy, Rule
-from verify_rates.theory._choose.planner import OBJECTIVES
-from verify_rates.theory._inputs.traces import Trace
+from verify_rates.theory._measurements.traces import Trace
+from verify_rates.theory._planning.closed_loop import Course, Policy, Rule
+from verify_rates.theory._planning.planner import OBJECTIVES
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import _BuiltIn
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from verify_rates.theory._choose.choice import completed, priced_network
+from verify_rates.theory._planning.choice import completed, priced_network
 from verify_rates.theory._timeline.line import TimeLine, timeline
 
 

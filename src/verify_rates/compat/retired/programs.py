@@ -15,15 +15,15 @@ import scipy.sparse as sp
 
 from verify_rates.proofs_check import chain_checker
 from verify_rates.proofs_check._writers import chains
-from verify_rates.proofs_check._writers.exactly import multipliers
+from verify_rates.proofs_check._writers.rational_multipliers import multipliers
 from verify_rates.proofs_check.checker import Refused, Sum
 from verify_rates.theory._sdp.backends import solve_conic
 from verify_rates.theory._sdp.cones import products, smat, triangle
 from verify_rates.theory._sdp.conic import Conic, in_basis
-from verify_rates.theory._sdp.facial import Vectors
+from verify_rates.theory._sdp.facial_reduction import Vectors
 from verify_rates.theory._sdp.strategy import DEFAULT_WIDTH, MEETING_WIDTH, SHARP_MARGIN, Hints, Run, Solved, in_doubles
-from verify_rates.theory._sdp.verify import lower
-from verify_rates.theory._symbolic.assemble import Assembler
+from verify_rates.theory._sdp.verified_bounds import lower
+from verify_rates.theory._symbolic.assembly import Assembler
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.vectors.algebra import Form
 from verify_rates.theory._worst_case.instances.factoring import record

@@ -11,13 +11,13 @@ import sympy as sp
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers import _sums as sums
-from verify_rates.solvers._kinds import LISTED_AS, paths_at
-from verify_rates.solvers._traced.clock import ENDS as ENDS
-from verify_rates.solvers._traced.clock import MAX_EXTRA_STEPS, MAX_PERIOD, is_periodic, read_clock
-from verify_rates.solvers._traced.graph import MEASURED, OTHER, Path, interpret
-from verify_rates.solvers._traced.program import MAX_SKETCHED_COINS
-from verify_rates.solvers._traced.stand_ins import Scalar, Vector
-from verify_rates.solvers._traced.tracer import WORDS, Tracer
+from verify_rates.solvers._step_inspection import LISTED_AS, paths_at
+from verify_rates.solvers._tracing.graph import MEASURED, OTHER, Path, interpret
+from verify_rates.solvers._tracing.program import MAX_SKETCHED_COINS
+from verify_rates.solvers._tracing.stand_ins import Scalar, Vector
+from verify_rates.solvers._tracing.time_dependence import ENDS as ENDS
+from verify_rates.solvers._tracing.time_dependence import MAX_EXTRA_STEPS, MAX_PERIOD, is_periodic, read_clock
+from verify_rates.solvers._tracing.tracer import WORDS, Tracer
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind, World
 

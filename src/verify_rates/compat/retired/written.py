@@ -12,7 +12,7 @@ from verify_rates.compat.retired.ledger import Ledger, Role, Term, stage_of
 from verify_rates.compat.retired.shorten import FLOOR_LOSS, PROGRESS_LOSS, START_LOSS, ledgers_of, shortened
 from verify_rates.compat.retired.squares import Identity
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.latex import NOISY_GRADIENT, PER_WORKER, symbol
+from verify_rates.solvers._tracing.latex import NOISY_GRADIENT, PER_WORKER, symbol
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, RateProgram, Take
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.scripts.random_round import Condition, Letter, Products

@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import cast
 
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.latex import PER_WORKER, _of_worker, field_symbol, parameter_symbol
+from verify_rates.solvers._tracing.latex import PER_WORKER, _of_worker, field_symbol, parameter_symbol
 from verify_rates.theory._lyapunov.lemmas.data import Call, Constants, Item, Written
 from verify_rates.theory._lyapunov.lemmas.round import AVERAGE, DELAYED, IN_FLIGHT, PARTIAL_SUM, model_of
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import (

@@ -15,7 +15,7 @@ import itertools
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
 from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, Monomial, factor

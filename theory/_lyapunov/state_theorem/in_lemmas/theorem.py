@@ -13,13 +13,15 @@ from statistics import fmean
 from typing import cast
 
 from verify_rates.errors import Unsupported
+from verify_rates.theory._lyapunov.lemmas.certificate_fields import bound_of, written
 from verify_rates.theory._lyapunov.lemmas.data import Claimed, Lemmas, Statement
 from verify_rates.theory._lyapunov.lemmas.draft import Draft, drafts
 from verify_rates.theory._lyapunov.lemmas.letters import letters_of
 from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas
-from verify_rates.theory._lyapunov.lemmas.writing import bound_of, written
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._lyapunov.state_theorem.accepted import (
+from verify_rates.theory._lyapunov.state_theorem.agreement import require_agreement
+from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound, in_order
+from verify_rates.theory._lyapunov.state_theorem.checker_verdict import (
     LEMMAS,
     Data,
     Measure,
@@ -28,8 +30,6 @@ from verify_rates.theory._lyapunov.state_theorem.accepted import (
     raising_lines,
     seal,
 )
-from verify_rates.theory._lyapunov.state_theorem.agreement import require_agreement
-from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound, in_order
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import Formulas
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.orders import Orders, Shortfall
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.statements import Subject, complements_of, subjects

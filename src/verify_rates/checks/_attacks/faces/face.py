@@ -24,16 +24,16 @@ import numpy as np
 from verify_rates.checks._attacks.faces.axes import AXES, Axis, Scale, axis_of
 from verify_rates.checks._attacks.points.arenas import NO_LIMIT, SPREAD, has_heavy_tails, possible_draws
 from verify_rates.checks._attacks.points.summands import least_constant, spelt_out, terms_of
-from verify_rates.checks._base.allowance import spend
+from verify_rates.checks._base.ambiguous_symbols import without_start
 from verify_rates.checks._base.arithmetic import NO_VALUE, ROUNDING, NoLetter, comparisons, formula, is_number, names_in
-from verify_rates.checks._base.ignored import free_names, letters_of
+from verify_rates.checks._base.ignored_symbols import free_names, letters_of
 from verify_rates.checks._base.loops import require_few_turns, turns_of, weight_of
-from verify_rates.checks._base.meanings import without_start
 from verify_rates.checks._base.pieces.kinds import speaks_of_hessians
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.stated_ranges import unit_of_curvature
 from verify_rates.checks._base.ties import impossible
 from verify_rates.checks._base.verdicts import RTOL_RUN, Check, State
+from verify_rates.checks._base.work_budget import spend
 from verify_rates.checks._by_runs.parabolas import (
     KIND,
     LONG_DELAY,
@@ -50,9 +50,9 @@ from verify_rates.checks._by_worst_case.scope import SQUARES
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._quadratic.halves import Expected, HalvesMoments, estimate
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run, TossesCoins, sample, scout
 from verify_rates.theory._quadratic.radius import radius_of
+from verify_rates.theory._quadratic.two_group_moments import Expected, HalvesMoments, estimate
 from verify_rates.theory.claims import COMPRESSORS, Claim
 
 SOURCES = {"R2": "the start", "sigma2": "noise", "zeta2_star": "heterogeneity", "Delta2": "the compressor's error"}

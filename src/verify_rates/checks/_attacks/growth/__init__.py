@@ -26,7 +26,7 @@ that covers it.  The files, in the order in which they build on each other:
     compared    a bound of ``compare`` as a claim
 """
 
-from verify_rates.checks._attacks.growth.compared import examine
+from verify_rates.checks._attacks.growth.comparison_claims import examine
 from verify_rates.checks._attacks.growth.finding import Finding
 
 __all__ = ["Finding", "examine"]

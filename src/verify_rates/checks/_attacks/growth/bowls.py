@@ -15,7 +15,7 @@ import enum
 import math
 from collections.abc import Mapping, Sequence
 
-from verify_rates.checks._base.bowls import Bowl
+from verify_rates.checks._base.plane_functions import Bowl
 from verify_rates.checks._by_runs.plane.premises import Class
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 

@@ -25,7 +25,7 @@ from typing import NamedTuple
 
 from verify_rates.checks._attacks.growth.evaluator import Evaluator, Ratios
 from verify_rates.checks._attacks.growth.formulas import symbols_used_by
-from verify_rates.checks._attacks.growth.needs import TOO_LARGE
+from verify_rates.checks._attacks.growth.needed_constant import TOO_LARGE
 from verify_rates.checks._attacks.growth.space import LogPoint, Space
 from verify_rates.checks._attacks.points.domain import START
 from verify_rates.checks._base.records import Numbers

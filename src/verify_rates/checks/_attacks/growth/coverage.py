@@ -14,12 +14,12 @@ from dataclasses import asdict, dataclass, field
 
 import numpy as np
 
-from verify_rates._support.plain import plain
-from verify_rates._support.rounded import rounded
+from verify_rates._support.plain_data import plain
+from verify_rates._support.significant_digits import rounded
 from verify_rates.checks._attacks.faces.axes import Scale
 from verify_rates.checks._attacks.growth.evaluator import Evaluator, Ratios
 from verify_rates.checks._attacks.growth.formulas import symbols_used_by
-from verify_rates.checks._attacks.growth.needs import TOO_LARGE
+from verify_rates.checks._attacks.growth.needed_constant import TOO_LARGE
 from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.control import damage
 from verify_rates.checks._base.records import Json

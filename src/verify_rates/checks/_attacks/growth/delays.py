@@ -20,12 +20,12 @@ from verify_rates.checks._attacks.faces.climb import CLEAR, STEP_SIZES
 from verify_rates.checks._attacks.faces.face import FAILURES, LARGEST_VALUE, NO_BOUND, Face
 from verify_rates.checks._attacks.growth.evaluator import SingleRun, verify_run
 from verify_rates.checks._attacks.growth.space import Space
-from verify_rates.checks._attacks.growth.unbounded import LATE
+from verify_rates.checks._attacks.growth.unbounded_growth import LATE
 from verify_rates.checks._attacks.points.summands import least_constant
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.stated_ranges import FAR, excludes
 from verify_rates.checks._base.verdicts import Check, Verdict, outcome, shown
-from verify_rates.theory._quadratic.alike import MOST_STEPS, Walk
+from verify_rates.theory._quadratic.identical_workers import MOST_STEPS, Walk
 
 DELAYS = (20, 100, 1000)
 FURTHEST_DELAY = 10_000  # it is tried only where a run is known to diverge with a longer step

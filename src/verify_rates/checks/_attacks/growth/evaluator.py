@@ -36,24 +36,24 @@ from verify_rates.checks._attacks.faces.face import (
     raise_if_fault,
 )
 from verify_rates.checks._attacks.growth.formulas import expand_terms, ratios_to_bound, symbols_used_by
-from verify_rates.checks._attacks.growth.needs import TOO_LARGE
+from verify_rates.checks._attacks.growth.needed_constant import TOO_LARGE
 from verify_rates.checks._attacks.growth.space import LogPoint, Space
 from verify_rates.checks._attacks.points.summands import spelt_out
-from verify_rates.checks._base.allowance import count, spend
 from verify_rates.checks._base.arrays import Arrays, on_arrays
 from verify_rates.checks._base.control import damage
+from verify_rates.checks._base.declaration_checks import Broken
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.loops import weight_of
 from verify_rates.checks._base.records import Numbers, Values
-from verify_rates.checks._base.trust import Broken
 from verify_rates.checks._base.verdicts import Check
+from verify_rates.checks._base.work_budget import count, spend
 from verify_rates.checks._by_runs.parabolas import FAR_OUT as FLOOR_FACTOR_OF_ORDERS
 from verify_rates.checks._by_runs.parabolas import KIND, check_parabolas, negligible
 from verify_rates.checks._by_runs.parabolas import TELLING as ROUNDING_MARGIN
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._quadratic.curves import Curve, Errors
-from verify_rates.theory._quadratic.halves import MAX_READINGS, TooManySteps
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run
+from verify_rates.theory._quadratic.two_group_moments import MAX_READINGS, TooManySteps
 from verify_rates.theory.claims import Claim
 
 ROOM = 2.0  # a box is so many times as wide as the reach of a deterministic run: how far it gets from x*

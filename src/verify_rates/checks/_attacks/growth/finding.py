@@ -10,9 +10,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal
 
-from verify_rates._support.plain import plain
+from verify_rates._support.plain_data import plain
 from verify_rates.checks._attacks.growth.coverage import Coverage
-from verify_rates.checks._attacks.growth.needs import Need
+from verify_rates.checks._attacks.growth.needed_constant import Need
 from verify_rates.checks._base.records import Json, Values
 from verify_rates.checks._base.verdicts import Check
 from verify_rates.theory.claims import Claim

@@ -17,7 +17,7 @@ from verify_rates.checks._attacks.faces.face import NO_BOUND
 from verify_rates.checks._attacks.points.summands import LARGEST_CONSTANT, MAX_TERMS, SMALLEST_CONSTANT, spelt_out
 from verify_rates.checks._base.arithmetic import names_in, tree
 from verify_rates.checks._base.arrays import Arrays, on_arrays
-from verify_rates.theory._letters.workers import DEFINED
+from verify_rates.theory._notation.worker_constants import DEFINED
 from verify_rates.theory.claims import Claim
 
 HALVINGS = 17  # of the range of log C; they give C to 0.3 %

@@ -23,14 +23,14 @@ from verify_rates.checks._attacks.faces.climb import CLEAR
 from verify_rates.checks._attacks.faces.terms import VIOLATED
 from verify_rates.checks._attacks.growth.climb import Effort, find_peaks, maximise
 from verify_rates.checks._attacks.growth.evaluator import Ratios
-from verify_rates.checks._attacks.growth.needs import LONG_RUN, SUSPECT, TOO_LARGE
+from verify_rates.checks._attacks.growth.needed_constant import LONG_RUN, SUSPECT, TOO_LARGE
 from verify_rates.checks._attacks.growth.paths import Path, follow_path, judge_far_out, shrink
 from verify_rates.checks._attacks.growth.plane import STEEPNESS, STEPS_A_UNIT, PlaneEvaluator
 from verify_rates.checks._attacks.growth.space import LogPoint
 from verify_rates.checks._attacks.growth.transients import is_transient
-from verify_rates.checks._attacks.growth.unbounded import HIGHEST_POWER, STEADY_FRACTION, UNCOVERED
+from verify_rates.checks._attacks.growth.unbounded_growth import HIGHEST_POWER, STEADY_FRACTION, UNCOVERED
+from verify_rates.checks._base.declaration_checks import Broken
 from verify_rates.checks._base.letters import NotApplicable
-from verify_rates.checks._base.trust import Broken
 from verify_rates.checks._base.verdicts import Check, Verdict, outcome
 from verify_rates.checks._by_runs.plane.check import check_plane
 from verify_rates.errors import Unsupported, UsageError

@@ -26,7 +26,7 @@ from verify_rates.checks._attacks.growth.climb import Effort, maximise
 from verify_rates.checks._attacks.growth.evaluator import Evaluator, Ratios
 from verify_rates.checks._attacks.growth.space import LogPoint
 from verify_rates.checks._attacks.growth.transients import is_limited
-from verify_rates.checks._attacks.growth.unbounded import DOUBLING, LEAST_GROWTH, find_endless_growth
+from verify_rates.checks._attacks.growth.unbounded_growth import DOUBLING, LEAST_GROWTH, find_endless_growth
 
 STRETCH, SHORT_STRETCH = 1.5, 1.2  # of the decades, from one log point of a path to the next; the second near a limit
 GROWTH = 1.3  # of the ratio in such a step, at least

@@ -32,12 +32,12 @@ from verify_rates.checks._attacks.growth.bowls import BowlKind, admitted_bowls, 
 from verify_rates.checks._attacks.growth.evaluator import Evaluator, Ratios
 from verify_rates.checks._attacks.growth.space import Ends, LogPoint, Space
 from verify_rates.checks._attacks.points.summands import spelt_out
-from verify_rates.checks._base.allowance import count
 from verify_rates.checks._base.arithmetic import NoLetter, formula, names_in
 from verify_rates.checks._base.arrays import is_quick_on_arrays, on_arrays
-from verify_rates.checks._base.bowls import Plane
 from verify_rates.checks._base.loops import loop_counts, require_few_turns, turns_of, weight_of
+from verify_rates.checks._base.plane_functions import Plane
 from verify_rates.checks._base.records import Numbers, Values
+from verify_rates.checks._base.work_budget import count
 from verify_rates.checks._by_runs.parabolas import TELLING
 from verify_rates.checks._by_runs.plane.check import STEP_SECONDS, end_of, rounding_of, run_on
 from verify_rates.checks._by_runs.plane.premises import ABSENT, NOISES, OF_ONE_VECTOR, Premises

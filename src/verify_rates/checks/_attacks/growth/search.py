@@ -35,23 +35,23 @@ from verify_rates.checks._attacks.growth.evaluator import Evaluator, Ratios, ver
 from verify_rates.checks._attacks.growth.finding import Finding, Outcome, untested
 from verify_rates.checks._attacks.growth.horizons import HorizonSweep, find_refutations
 from verify_rates.checks._attacks.growth.limits import judge_step_limits
-from verify_rates.checks._attacks.growth.needs import TOO_LARGE, Need, describe_needs, suspect_constant
+from verify_rates.checks._attacks.growth.needed_constant import TOO_LARGE, Need, describe_needs, suspect_constant
 from verify_rates.checks._attacks.growth.paths import Path, follow_path, judge_far_out, shrink
 from verify_rates.checks._attacks.growth.plane import PlaneEvaluator, plane_evaluators
 from verify_rates.checks._attacks.growth.short_runs import ShortRuns
 from verify_rates.checks._attacks.growth.space import LONGEST_DELAY, LogPoint
-from verify_rates.checks._attacks.growth.stepwise import (
+from verify_rates.checks._attacks.growth.stepwise_growth import (
     UNCONFIRMED,
     constant_needed_at,
     find_growth_on_ray,
     find_growth_with_h,
 )
 from verify_rates.checks._attacks.growth.trends import describe_growth, describe_violation, direction_of, exponents_of
-from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
+from verify_rates.checks._attacks.growth.unbounded_growth import UNCOVERED
 from verify_rates.checks._attacks.points.summands import least_constant
-from verify_rates.checks._base.allowance import CUT_SHORT, OutOfWork
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import Check, Verdict, outcome
+from verify_rates.checks._base.work_budget import CUT_SHORT, OutOfWork
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._symbolic.assumptions.classes import get_class
 from verify_rates.theory.claims import Claim

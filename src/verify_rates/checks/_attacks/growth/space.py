@@ -29,7 +29,7 @@ from verify_rates.checks._attacks.points.domain import START, last
 from verify_rates.checks._base.arithmetic import names_in, tree
 from verify_rates.checks._base.loops import TURNS_ON_PARABOLAS, loop_counts
 from verify_rates.checks._base.records import Numbers
-from verify_rates.theory._letters.own import asks_for_whole_rounds
+from verify_rates.theory._notation.paper_notation import asks_for_whole_rounds
 
 LogPoint = dict[str, float]  # decades for the parameters that move, and the values of those that are chosen
 

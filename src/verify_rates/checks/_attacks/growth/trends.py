@@ -19,7 +19,7 @@ from verify_rates.checks._attacks.faces.monomial import monomial
 from verify_rates.checks._attacks.growth.coverage import Ranges
 from verify_rates.checks._attacks.growth.evaluator import Evaluator, Ratios
 from verify_rates.checks._attacks.growth.paths import Path
-from verify_rates.checks._attacks.growth.unbounded import UNCOVERED
+from verify_rates.checks._attacks.growth.unbounded_growth import UNCOVERED
 from verify_rates.checks._base.records import Json
 
 LONGEST = 10**9  # steps of a run whose error is read as a product of powers

@@ -26,10 +26,10 @@ from typing import Protocol, get_type_hints
 
 import numpy as np
 
-from verify_rates._support.plain import plain
+from verify_rates._support.plain_data import plain
 from verify_rates.checks._attacks.points.domain import CASE, COUNT, FREE, NATURAL, START, Domain, Range, declared, only
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, comparisons, formula, is_number, names_in
-from verify_rates.checks._base.ignored import LIMITS, ignored
+from verify_rates.checks._base.ignored_symbols import LIMITS, ignored
 from verify_rates.checks._base.points import UNLIKE, _require_known_letters
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.stated_ranges import unit_of_curvature
@@ -38,13 +38,13 @@ from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks._by_runs.formula import check_formula, function_of
 from verify_rates.checks._by_runs.moments import check_moments
 from verify_rates.checks._by_runs.runs import TRACK, check_run
-from verify_rates.checks._by_worst_case.exact import check_worst_case
+from verify_rates.checks._by_worst_case.exact_evidence import check_worst_case
 from verify_rates.errors import UsageError, nearest
-from verify_rates.solvers._inferred import possible_words
-from verify_rates.solvers._traits import OF_WORDS
+from verify_rates.solvers._start_and_rounds import possible_words
+from verify_rates.solvers._word_traits import OF_WORDS
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._letters.own import OF_METHOD
+from verify_rates.theory._notation.paper_notation import OF_METHOD
 from verify_rates.theory.claims import COMPRESSORS, Claim, Point
 
 SPREAD = {"zeta2", "zeta2_sup", "zeta2_affine"}  # limits on how far the workers' gradients differ at every point

@@ -19,8 +19,8 @@ from typing import NamedTuple
 
 from verify_rates.checks._attacks.points.arenas import Arena
 from verify_rates.checks._attacks.points.domain import Range, last
+from verify_rates.checks._attacks.points.point_trials import candidates, checked, tried
 from verify_rates.checks._attacks.points.record import Front
-from verify_rates.checks._attacks.points.tried import candidates, checked, tried
 from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import Check, Verdict, outcome

@@ -17,7 +17,7 @@ from typing import Any, TypeVar
 
 import numpy as np
 
-from verify_rates._support.plain import plain
+from verify_rates._support.plain_data import plain
 from verify_rates.checks._base.arithmetic import NO_VALUE, comparisons, formula, is_number, names_in
 from verify_rates.checks._base.arithmetic import tree as tree
 from verify_rates.checks._base.arithmetic import value as value
@@ -25,7 +25,7 @@ from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.stated_ranges import unit_of_curvature
 from verify_rates.checks._base.ties import impossible
 from verify_rates.checks._base.verdicts import shown
-from verify_rates.theory._letters.table import LETTERS
+from verify_rates.theory._notation.table import LETTERS
 from verify_rates.theory.claims import Claim, Point
 
 Choice = Any  # a value of a parameter: a number, or whatever the author lists for an argument of a check

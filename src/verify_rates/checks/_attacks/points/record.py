@@ -11,7 +11,7 @@ import math
 from dataclasses import asdict, dataclass, field
 from typing import Self
 
-from verify_rates._support.plain import plain
+from verify_rates._support.plain_data import plain
 from verify_rates.checks._base.records import Json, Numbers, Values
 from verify_rates.checks._base.verdicts import Check, check_from, restored, shown
 

@@ -23,18 +23,18 @@ from numpy import ndarray
 
 from verify_rates.checks._attacks.growth.coverage import NEEDED
 from verify_rates.checks._attacks.growth.formulas import expand_terms, ratios_to_bound
-from verify_rates.checks._attacks.growth.needs import TOO_LARGE
+from verify_rates.checks._attacks.growth.needed_constant import TOO_LARGE
 from verify_rates.checks._attacks.small_problems.parameters import Candidate, Candidates, columns_of
 from verify_rates.checks._attacks.small_problems.problems import SHAPES, START, shapes_of
 from verify_rates.checks._attacks.small_problems.space import Batch, Space, factors_of_assumptions
-from verify_rates.checks._base.allowance import count, spend
+from verify_rates.checks._base.declaration_checks import Broken
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.loops import require_few_turns, turns_of
 from verify_rates.checks._base.pieces.world import ONE_BY_ONE, Sampling
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.statistics import trials_needed
-from verify_rates.checks._base.trust import Broken
 from verify_rates.checks._base.verdicts import LEVEL, Check, Verdict, outcome
+from verify_rates.checks._base.work_budget import count, spend
 from verify_rates.checks._by_runs.parabolas import LOOKS
 from verify_rates.checks._by_runs.small.check import (
     MOST_TRIALS,
@@ -46,9 +46,9 @@ from verify_rates.checks._by_runs.small.check import (
 from verify_rates.checks._by_runs.small.premises import value_of
 from verify_rates.checks._by_runs.small.run import Job, Measured
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._inferred import sample_hypers
-from verify_rates.solvers._kinds import check_kinds, words_that
-from verify_rates.solvers._traced.graph import Untraceable
+from verify_rates.solvers._start_and_rounds import sample_hypers
+from verify_rates.solvers._step_inspection import check_kinds, words_that
+from verify_rates.solvers._tracing.graph import Untraceable
 from verify_rates.solvers.measures import MEASURES
 from verify_rates.solvers.method import get_method
 from verify_rates.theory.claims import Claim, letters_in

@@ -20,7 +20,7 @@ import numpy as np
 
 from verify_rates.checks._attacks.growth.coverage import Ranges
 from verify_rates.checks._attacks.growth.formulas import ratios_to_bound
-from verify_rates.checks._attacks.growth.needs import TOO_LARGE
+from verify_rates.checks._attacks.growth.needed_constant import TOO_LARGE
 from verify_rates.checks._attacks.growth.trends import listed
 from verify_rates.checks._attacks.points.summands import LARGEST_CONSTANT
 from verify_rates.checks._attacks.small_problems.evaluator import Estimate, Evaluator

@@ -26,7 +26,7 @@ from verify_rates.checks._attacks.faces.face import has_equal_workers
 from verify_rates.checks._attacks.faces.terms import VIOLATED
 from verify_rates.checks._attacks.growth.coverage import CLOSE, Coverage, Ranges, Term, describe_unused_constant
 from verify_rates.checks._attacks.growth.formulas import symbols_used_by
-from verify_rates.checks._attacks.growth.needs import TOO_LARGE
+from verify_rates.checks._attacks.growth.needed_constant import TOO_LARGE
 from verify_rates.checks._attacks.points.summands import least_constant
 from verify_rates.checks._attacks.small_problems.evaluator import Estimate, Evaluator
 from verify_rates.checks._attacks.small_problems.local_search import LONGER, LocalSearch

@@ -42,8 +42,8 @@ from verify_rates.checks._by_runs.small.premises import NOISES, SPREADS, Premise
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._assumed import WEIGHT_LETTERS
-from verify_rates.theory._letters.workers import factor_of
+from verify_rates.theory._notation.worker_constants import factor_of
+from verify_rates.theory._paper_assumptions import WEIGHT_LETTERS
 from verify_rates.theory.claims import COMPRESSORS, Claim
 
 # Bounds on the noise, the heterogeneity and the gradients.

@@ -1,6 +1,6 @@
 """How the two kinds of workers of a problem differ: the factors in a claim's ``mean(L_i)``, ``Max(zeta_i)`` and so on.
 
-``theory/_letters/workers.py`` says which standard letter each factor multiplies.  The steeper kind gets all of L, and
+``theory/_notation/worker_constants.py`` says which standard letter each factor multiplies.  The steeper kind gets all of L, and
 the flatter one all of mu.  So the workers' constants stay valid if a claim declares a larger L or a smaller mu.
 """
 
@@ -15,11 +15,11 @@ from typing import NamedTuple
 import numpy as np
 from numpy import ndarray
 
-from verify_rates.checks._base.pieces.assumed import GAP, functions_of, polynomial, supremum
+from verify_rates.checks._base.pieces.assumption_constants import GAP, functions_of, polynomial, supremum
 from verify_rates.checks._base.pieces.functions import MIDDLE, Pieces
 from verify_rates.checks._base.pieces.world import Number
-from verify_rates.theory._assumed import WEIGHT_LETTERS
-from verify_rates.theory._letters.workers import FACTORS, OF_HESSIANS, SHARE
+from verify_rates.theory._notation.worker_constants import FACTORS, OF_HESSIANS, SHARE
+from verify_rates.theory._paper_assumptions import WEIGHT_LETTERS
 from verify_rates.theory._quadratic.parabolas import Parabolas
 from verify_rates.theory.claims import Claim
 

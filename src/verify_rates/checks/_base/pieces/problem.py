@@ -19,7 +19,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy import ndarray
 
-from verify_rates._support.rounded import rounded
+from verify_rates._support.significant_digits import rounded
 from verify_rates.checks._base.pieces.functions import MIDDLE, Pieces
 from verify_rates.checks._base.records import Json
 from verify_rates.errors import UsageError

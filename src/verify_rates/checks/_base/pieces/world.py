@@ -22,7 +22,7 @@ from numpy import ndarray
 from verify_rates.checks._base.pieces.problem import Form, Simple, Small
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld
-from verify_rates.solvers._traits import draws
+from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.words import of_each_worker

@@ -9,15 +9,15 @@ from functools import partial
 
 import numpy as np
 
-from verify_rates.checks._base.allowance import count
+from verify_rates.checks._base.ambiguous_symbols import keep_defaults
 from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.arrays import on_arrays
-from verify_rates.checks._base.bowls import KIND, Plane
 from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define, hyper_of
-from verify_rates.checks._base.meanings import keep_defaults
+from verify_rates.checks._base.plane_functions import KIND, Plane
 from verify_rates.checks._base.points import steps_of
 from verify_rates.checks._base.records import Numbers, Values
 from verify_rates.checks._base.verdicts import RTOL_SDP, Check
+from verify_rates.checks._base.work_budget import count
 from verify_rates.checks._by_runs.parabolas import Samplings, needs_start, run_of
 from verify_rates.checks._by_runs.plane.premises import OF_ONE_VECTOR, Premises
 from verify_rates.checks._by_runs.plane.run import Stretch, at_the_start, stretches

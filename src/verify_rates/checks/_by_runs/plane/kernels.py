@@ -13,9 +13,9 @@ import math
 
 import numpy as np
 
-from verify_rates.checks._base.bowls import ROUNDED
+from verify_rates.checks._base.plane_functions import ROUNDED
 from verify_rates.checks._by_runs.plane.steps import Oracle
-from verify_rates.solvers._kernels.kept import kept
+from verify_rates.solvers._kernels.kernel_cache import kept
 
 CURVATURE, KNEE, FALL, OUTSIDE, CORNER, TURN, RADIUS = range(7)
 GRADIENT, PROX, VERTEX, NOISE = map(int, Oracle)

@@ -15,9 +15,9 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.checks._base.arithmetic import formula
-from verify_rates.checks._base.bowls import Plane
-from verify_rates.checks._base.ignored import free_names, letters_of
+from verify_rates.checks._base.ignored_symbols import free_names, letters_of
 from verify_rates.checks._base.pieces.kinds import speaks_of_hessians
+from verify_rates.checks._base.plane_functions import Plane
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.ties import impossible
 from verify_rates.checks._base.verdicts import RTOL_RUN

@@ -12,8 +12,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._support.later import later
-from verify_rates.checks._base.bowls import Plane
+from verify_rates._support.lazy_imports import later
+from verify_rates.checks._base.plane_functions import Plane
 from verify_rates.checks._by_runs.plane.steps import EqualWorkers, Table, places_of, state_from, table_of
 from verify_rates.errors import Unsupported
 from verify_rates.theory._quadratic.parabolas import Measure, Run, TooLarge

@@ -17,9 +17,9 @@ from typing import NamedTuple
 import numpy as np
 from numpy import ndarray
 
+from verify_rates.checks._base.ambiguous_symbols import keep_defaults
 from verify_rates.checks._base.arithmetic import is_number, names_in
 from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define, hyper_of
-from verify_rates.checks._base.meanings import keep_defaults
 from verify_rates.checks._base.pieces.problem import KIND, Small
 from verify_rates.checks._base.pieces.world import Sampling
 from verify_rates.checks._base.points import steps_of, whole
@@ -32,10 +32,10 @@ from verify_rates.checks._by_runs.signs import never_negative
 from verify_rates.checks._by_runs.small.premises import Premises
 from verify_rates.checks._by_runs.small.run import Job, Measured
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._kinds import check_kinds
 from verify_rates.solvers._sampling import samples_means
-from verify_rates.solvers._traced.graph import Untraceable
-from verify_rates.solvers._traced.measure import graphs_of
+from verify_rates.solvers._step_inspection import check_kinds
+from verify_rates.solvers._tracing.graph import Untraceable
+from verify_rates.solvers._tracing.measure import graphs_of
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import at, get_method
 from verify_rates.theory.claims import Claim, Point, letters_in

@@ -20,8 +20,8 @@ from numpy import ndarray
 
 from verify_rates.checks._base.arithmetic import names_in
 from verify_rates.checks._base.arrays import on_arrays
-from verify_rates.checks._base.ignored import free_names, letters_of
-from verify_rates.checks._base.pieces.assumed import (
+from verify_rates.checks._base.ignored_symbols import free_names, letters_of
+from verify_rates.checks._base.pieces.assumption_constants import (
     Workers,
     estimated_constant,
     has_own_noise,
@@ -36,9 +36,9 @@ from verify_rates.checks._base.verdicts import RTOL_RUN
 from verify_rates.checks._by_runs.parabolas import START_LETTER
 from verify_rates.errors import Unsupported
 from verify_rates.problems._sums.terms import classes_around
-from verify_rates.solvers._inferred import possible_words, sample_hypers
+from verify_rates.solvers._start_and_rounds import possible_words, sample_hypers
 from verify_rates.solvers._sums import Written
-from verify_rates.solvers._traced.graph import Untraceable
+from verify_rates.solvers._tracing.graph import Untraceable
 from verify_rates.solvers._worker_weights import UNWEIGHTED_WORDS
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._sums import USUAL

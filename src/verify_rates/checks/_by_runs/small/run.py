@@ -19,7 +19,7 @@ from verify_rates.checks._by_runs.parabolas import needs_start
 from verify_rates.checks._by_runs.plane.premises import OF_ONE_VECTOR
 from verify_rates.checks._by_runs.small.rounding import Watched
 from verify_rates.solvers._engine.arrays import ArrayState
-from verify_rates.solvers._traced.clock import clock_of
+from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory.claims import Claim, letters_in

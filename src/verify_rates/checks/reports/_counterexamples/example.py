@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from verify_rates.solvers._traced.measure import Measure
+from verify_rates.solvers._tracing.measure import Measure
 from verify_rates.solvers.method import Method
 
 

@@ -7,7 +7,7 @@ from functools import partial
 
 import numpy as np
 
-from verify_rates.checks._base.bowls import Plane
+from verify_rates.checks._base.plane_functions import Plane
 from verify_rates.checks._by_runs.parabolas import MAX_SCHEDULE
 from verify_rates.checks._by_runs.plane.check import letters_at, run_on
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText

@@ -11,7 +11,7 @@ from verify_rates.checks._by_worst_case.instances import instance_of
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
 from verify_rates.checks.reports._counterexamples.tape import Recorder, Tape, array_text, outcomes, taped
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._traced.graph import Hyper, State
+from verify_rates.solvers._tracing.graph import Hyper, State
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._quadratic.parabolas import parabola_in_words, workers_in_words
 from verify_rates.theory._worst_case.instances.instance import Instance

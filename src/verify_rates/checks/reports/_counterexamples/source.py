@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from verify_rates.checks.reports._counterexamples.words import OPERATE, name_in_script
-from verify_rates.solvers._traced.graph import DECISIONS, FUNCTIONS, SIGNS, Graph, Node
+from verify_rates.solvers._tracing.graph import DECISIONS, FUNCTIONS, SIGNS, Graph, Node
 
 LONGEST_INLINE = 60  # characters; a longer expression gets a line of its own
 LEAVES = ("field", "h", "t", "const")

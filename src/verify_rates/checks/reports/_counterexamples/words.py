@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from verify_rates.solvers._layouts import ITERATIONS, QUINTIC, TINY
-from verify_rates.solvers._operators.declared import OPERATORS, BuiltIn
+from verify_rates.solvers._operators.declaration import OPERATORS, BuiltIn
 
 RESCALE = """\
 def rescale(v, low, high):

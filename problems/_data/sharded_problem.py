@@ -1,0 +1,214 @@
+"""The base class of problems on data.  It deals the samples to the workers."""
+
+from __future__ import annotations
+
+import abc
+import dataclasses
+import os
+from collections.abc import Iterator
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, ClassVar
+
+import numpy as np
+
+from verify_rates._support.limits import require_memory
+from verify_rates.errors import UsageError
+from verify_rates.problems._data.clients import NEEDS_CLIENTS, held_by, rows_of_workers
+from verify_rates.problems._data.datasets import EMBEDDED, Dataset, get_data
+from verify_rates.problems._data.shards import SHARDS, shard
+from verify_rates.problems._data.table_columns import Columns
+from verify_rates.problems._data.usage_report import listed
+from verify_rates.problems.base import ADDITIVE, Family, choice, number
+from verify_rates.solvers._worker_weights import (
+    Weights,
+    as_recorded,
+    has_weights,
+    read_weights,
+    weights_in_words,
+    weights_of,
+)
+
+EMBEDDABLE = 100_000  # entries of given arrays that a description may carry
+_VECTORS = 12  # of length d, which a run or the search for L holds at once
+_WORKERS = 10
+_SPLITS = {
+    "homogeneous": "at random; the problem's option shards=label makes the workers differ more",
+    "label": "by label",
+    "dirichlet": "by Dirichlet proportions of each label",
+    "copies": "as full copies",
+}
+
+
+@dataclass(kw_only=True, eq=False)
+class Sharded(Family):
+    """``f = mean_i f_i`` with f_i a mean over worker i's samples.  By default every worker has the same weight.
+
+    Parameters
+    ----------
+    data : a name from 'list data', a file (LIBSVM, CSV, Parquet, LEAF's JSON, .npy, .npz), or a folder with a file for
+        each client.  In Python also a DataFrame, a pair (samples, targets), or a list with one for each client.
+    n : workers, at most the number of samples; None: one for each client of the data, or 10.
+    lam : weight of the regulariser, at least 0.
+    batch : samples a gradient, drawn with replacement from the worker's own; None: all.
+    shards : how workers get samples: homogeneous (shuffled), label (sorted by label), dirichlet,
+        copies (everybody has all), or client; None: client if the data have enough clients, else homogeneous
+        (label for network).
+    alpha : parameter of dirichlet shards.  A small value gives each worker mostly one label.
+    samples : use only that many, drawn without replacement; None: all.
+    features : columns of a LIBSVM file; None: its largest index.
+    zero_based : whether its columns start at 0; None: only if it contains the index 0.
+    label : the column of a CSV file with the labels, by name or number; None: the one called label, target, class or y.
+    client : the column that names each row's client; None: one called client, user_id or the like; false: none.
+    positive : labels that are set against all others, as 3 or 3|8; None: the labels as they are.
+    drop : columns of a table to leave out, by name or number, as id|note.
+    standardise : whether every feature gets the mean 0 and the variance 1, over the samples of all workers.
+    intercept : whether a last feature of ones is added.  The regulariser acts on it too.
+    seed : of the subset and the shards.
+    sha256 : checksum that a file must have ("": any); filled in, so that a stored description identifies the file.
+    weights : of the workers in f and in ``mean``: equal, size (in proportion to their samples, as in FedAvg), or a
+        number for each, as in 3|1|1.
+    """
+
+    noises: ClassVar[tuple[str, ...]] = (*ADDITIVE, "batch")
+    _usual_shards: ClassVar[str] = "homogeneous"
+    _weighted: ClassVar[str] = ""  # what has equal weight in f, if not the workers
+    data: Any = "breast_cancer"
+    n: int = None  # type: ignore[assignment]  # the data decide
+    lam: float = 1e-3
+    batch: int | None = None
+    shards: str | None = None
+    alpha: float = 1.0
+    samples: int | None = None
+    features: int | None = None
+    zero_based: bool | None = None
+    label: str | int | None = None
+    client: str | int | None = None
+    positive: str | float | None = None
+    seed: int = 0
+    sha256: str = ""
+    weights: Weights = None
+    drop: Columns = None
+    standardise: bool = False
+    intercept: bool = False
+
+    def _read(self) -> None:
+        self._source = get_data(self.data, self.features, self.zero_based, self.label, self.client, self.drop)
+        clients = self._source.client_count
+        self.n = (clients or _WORKERS) if self.n is None else number("n", self.n, 1, whole=True)
+        if self.shards is None:
+            self.shards = "client" if clients >= self.n else self._usual_shards
+
+    def _check(self) -> None:
+        self.lam = number("lam", self.lam, 0)
+        self.seed = number("seed", self.seed, 0, whole=True)
+        self.alpha = number("alpha", self.alpha, 0, strict=True)
+        choice("shards", self.shards, (*SHARDS, "client"))
+        found: Dataset = vars(self).pop("_source")  # only the dealt copy stays
+        if self.sha256 not in ("", found.sha256):
+            raise UsageError(
+                f"{found.name} is not the file asked for: its SHA-256 is {found.sha256 or 'none'}, not {self.sha256}."
+            )
+        self.sha256 = found.sha256
+        self.data = _recorded(self.data, found)
+        if isinstance(self.data, Dataset):  # its columns are chosen already
+            self.label = self.client = self.drop = None
+        self.drop = list(self.drop) if isinstance(self.drop, tuple) else self.drop
+        found = found.prepared(self.standardise, self.intercept)
+        self.data_left_out, self.data_warnings = found.account.left_out, found.warnings()
+        found.tell(self.data_warnings)
+        y = self._targets(found if self.positive is None else found.one_against_rest(self.positive))
+        keep = self._subset(len(y))
+        parts = self._dealt_rows(found, y, keep)
+        order = keep[np.concatenate(parts)]
+        self.A, self.y, self.binary = found.A[order], y[order], found.binary
+        self.d = self.A.shape[1]
+        job = f"{found.name}, with {self.d} features,"
+        require_memory(8 * _VECTORS * self.d, job, "number its columns without gaps")
+        self.offsets = np.concatenate([[0], np.cumsum([len(part) for part in parts])])
+        self._weigh()
+        self._in_words = self._what_was_read(found, len(keep))
+        self._prepare()
+
+    def _weigh(self) -> None:
+        """Give the workers their weights, and each sample its weight in f."""
+        self.worker_weights = read_weights(self.weights, self.n, self._sizes)
+        if self._weighted and self.worker_weights is not None:
+            raise UsageError(f"in {self.name} every {self._weighted} has the same weight; leave the weights out.")
+        self.weights = as_recorded(self.weights)
+        self._weights = np.repeat(weights_of(self) / (self.n * self._sizes), self._sizes)
+
+    def _dealt_rows(self, found: Dataset, y: np.ndarray, keep: np.ndarray) -> list[np.ndarray]:
+        if self.shards != "client":
+            return shard(y[keep], self.n, str(self.shards), self.alpha, self.seed)
+        if found.clients is None:
+            raise UsageError(NEEDS_CLIENTS)
+        return rows_of_workers(found.clients[keep], found.client_count, self.n)
+
+    def _what_was_read(self, found: Dataset, count: int) -> str:
+        parts = [f"{count} samples of {found.name}"]
+        if found.name not in EMBEDDED:
+            label = f" and the label {found.label!r}" if found.label else ""
+            features = found.A.shape[1] - found.has_intercept
+            parts.append(f"with {features} feature{'s' * (features > 1)}{label}")
+        if found.categories:
+            parts.append(f"with a feature of 0 or 1 for each word of {listed(list(map(repr, found.categories)))}")
+        parts += [f"the features {found.scaling}"] * bool(found.scaling) + ["with an intercept"] * found.has_intercept
+        if found.client_column:
+            parts.append(f"{'split by' if self.shards == 'client' else 'without'} the column {found.client_column!r}")
+        clients, sizes = found.client_count, self._sizes.tolist()
+        if self.shards != "client":
+            pooled = f"pooled from {clients} clients and " if clients > 1 else ""
+            parts.append(f"{pooled}given to the workers {_SPLITS[str(self.shards)]}")
+        elif clients == self.n:
+            parts.append(held_by(sizes, "client", self._weighted, has_weights(self)))
+        else:
+            held = held_by(sizes, "worker", self._weighted, has_weights(self))
+            parts.append(f"from {clients} clients that stay whole, {held}")
+        return ", ".join(parts) + weights_in_words(self.weights, self) + found.account.in_words
+
+    @property
+    def data_read(self) -> str:
+        """The samples, and how the workers got them."""
+        return self._in_words
+
+    def _content(self) -> Iterator[object]:
+        yield from (self.y, self.offsets)
+        yield from [self.A] if isinstance(self.A, np.ndarray) else (self.A.data, self.A.indices, self.A.indptr)
+
+    def _prepare(self) -> None:
+        """Written by the families that have options of their own, or more unknowns than features."""
+
+    @abc.abstractmethod
+    def _targets(self, found: Dataset) -> np.ndarray:
+        """What the losses compare with, (N,); UsageError where the labels do not fit."""
+
+    @cached_property
+    def _sizes(self) -> np.ndarray:
+        return np.diff(self.offsets)
+
+    def _subset(self, count: int) -> np.ndarray:
+        if self.samples is None:
+            return np.arange(count)
+        self.samples = number("samples", self.samples, 1, whole=True)
+        if self.samples > count:
+            raise UsageError(f"samples = {self.samples} is more than the {count} samples of the data.")
+        return np.sort(np.random.default_rng([self.seed, 3]).permutation(count)[: self.samples])
+
+    def _own(self, i: int) -> slice:
+        return slice(self.offsets[i], self.offsets[i + 1])
+
+
+def _recorded(option: Any, found: Dataset) -> Any:
+    """The data option in a form that JSON can carry."""
+    if isinstance(option, (str, os.PathLike)):
+        return os.fspath(option)
+    if found.sha256 and isinstance(option, (list, tuple)):
+        return [os.fspath(path) for path in option]
+    is_as_in_its_file = not (found.scaling or found.has_intercept or found.account.left_out)
+    if is_as_in_its_file and found.clients is None and found.name and (found.sha256 or os.path.exists(found.name)):
+        return found.name
+    if found.A.shape[0] * found.A.shape[1] > EMBEDDABLE or found.clients is not None or found.label:
+        return dataclasses.replace(found, name=found.name)
+    dense = found.A if isinstance(found.A, np.ndarray) else found.A.toarray()
+    return {"rows": dense.tolist(), "y": found.y.tolist()}

@@ -1,0 +1,53 @@
+"""A digest of a problem's data, start and code, under which its runs can be kept."""
+
+from __future__ import annotations
+
+import dataclasses
+import hashlib
+from collections.abc import Iterator
+
+import numpy as np
+
+from verify_rates.problems._gradient_accumulation import Averaged
+from verify_rates.problems._sums.problem import Sum
+from verify_rates.problems.base import Family, Problem
+from verify_rates.solvers._tracing.side_effects import fingerprint
+from verify_rates.solvers.oracle import Oracle
+
+
+class _Opaque(Exception):
+    """The problem is an object of the user's own class, so its content is not known."""
+
+
+def fingerprint_of(problem: Oracle) -> str | None:
+    """The digest, or None if there can be none.  It leaves out the code of this package."""
+    digest = hashlib.sha256()
+    try:
+        for part in _parts(problem):
+            if isinstance(part, np.ndarray):
+                digest.update(f"{part.dtype} {part.shape}".encode())
+                digest.update(part.tobytes())
+            else:
+                digest.update(f"{part!r}\0".encode())
+    except _Opaque:
+        return None
+    return digest.hexdigest()[:32]
+
+
+def _parts(problem: object) -> Iterator[object]:
+    if isinstance(problem, Averaged):
+        yield problem.count
+        yield from _parts(problem.single)
+    elif isinstance(problem, Sum):
+        yield problem.name, problem.sigma2, {key: value for key, value in problem.options.items() if key != "data"}
+        yield [fingerprint(term.own) for terms in problem.terms.values() for term in terms]
+        for inner in filter(None, [problem.base, *problem.problems]):
+            yield from _parts(inner)
+    elif isinstance(problem, Problem) and type(problem).__module__.startswith("verify_rates."):
+        options = dataclasses.fields(problem if isinstance(problem, Family) else Problem)
+        yield {option.name: getattr(problem, option.name) for option in options if option.name != "data"}
+        yield problem.name, problem.tensor_shapes, problem._accumulates
+        yield problem.start
+        yield from problem._content()
+    else:
+        raise _Opaque

@@ -1,0 +1,272 @@
+"""Which engine does the work, and when compiled code takes over from the array engine.
+
+``run_on`` gets a checked job (a ``Plan``), and returns one trial for each seed.  The array engine starts at once, and
+compiled code is faster once it is loaded.  So with "auto" a short job stays on arrays, and a long one changes to
+compiled code after its first steps (``_hand_over``).  A job with many long vectors is streamed: it treats one worker at
+a time, to save memory.  With ``until``, all trials pause together, since their mean decides when they stop.
+"""
+
+from __future__ import annotations
+
+import importlib
+import logging
+import os
+import threading
+from collections.abc import Iterator
+from concurrent.futures import CancelledError
+from contextlib import contextmanager
+from types import ModuleType
+
+import numpy as np
+from numpy.typing import ArrayLike, DTypeLike
+
+from verify_rates._support.lazy_imports import later
+from verify_rates.errors import Unsupported, UsageError, nearest
+from verify_rates.solvers._engine.arrays import Run, Tick, measure, run_trial, state_of, world_of
+from verify_rates.solvers._engine.curves import Stop
+from verify_rates.solvers._engine.plan import Plan, Progress, Seed, Trial
+from verify_rates.solvers._engine.streaming_engine import streamed_world, streams
+from verify_rates.solvers._engine.tensor_operations import world_for
+from verify_rates.solvers._engine.threads import in_threads
+from verify_rates.solvers.compressors._by_tensor import ByTensor
+
+with later():
+    from verify_rates.solvers._engine.numba_engine import run_trials, take_over
+
+ENGINES = {"numba": None, "numpy": "numpy", "cupy": "cupy"}  # name -> array namespace
+
+# "auto" estimates the array engine's time from the size of the job.
+# It reads neither a clock nor the cache, so its numbers repeat.
+WORKER_STEP_SECONDS = 3e-5  # for a step of one worker
+ENTRY_SECONDS = 2e-9  # for one number that a step reads
+_MESSAGE_SECONDS = 3e-5  # to compress the vector of one worker
+_RECORD_SECONDS = 4e-4  # to measure a state, and to test that it is finite
+SHORT_RUN_SECONDS = 2.0  # about the time to load compiled code; a shorter job stays on arrays
+HEAD_START_SECONDS = 0.1  # that a longer job spends on arrays
+PATIENCE_SECONDS = 2.0  # of real compiling before the user is told
+
+Notes = dict[str, object]  # for the history's settings
+Outcome = tuple[list[Trial], Notes]
+
+_NOTHING_COMPILED: Notes = {"compile_seconds": 0.0, "from_cache": False}
+
+
+def run_on(
+    engine: str | ModuleType,
+    dtype: DTypeLike | None,
+    plan: Plan,
+    seeds: list[Seed],
+    jobs: int | None,
+    progress: Progress,
+) -> Outcome:
+    """Run all trials on the engine."""
+    if (obstacle := _needs_arrays(plan)) and engine == "numba":
+        raise Unsupported(f"compiled code {obstacle}; use engine='numpy'")
+    if obstacle and engine == "auto":
+        engine = "numpy"
+    if dtype is None:
+        dtype = getattr(plan.problem, "usual_dtype", "float64")
+    precision = getattr(dtype, "__name__", str(dtype))
+    if precision not in ("float64", "float32"):
+        raise UsageError(f"dtype must be float64 or float32, not {dtype!r}.")
+    is_double = precision == "float64"
+    if engine == "numba" and not is_double:
+        raise UsageError("the engine numba computes in float64 only; float32 needs the engine numpy or cupy.")
+    notes: Notes = {"engine": engine if isinstance(engine, str) else engine.__name__, "dtype": precision}
+
+    if engine in ("numba", "auto") and is_double and streams(plan):
+        notes |= {"engine": "numba", "worker_by_worker": True} | _NOTHING_COMPILED
+        return _stream(plan, seeds, jobs, progress), notes
+    if engine == "numba":
+        trials, compiled_notes = run_trials(plan, seeds, jobs, progress)
+        return trials, notes | compiled_notes
+    if engine == "auto":
+        engine = "numpy"
+        notes |= {"engine": engine} | _NOTHING_COMPILED
+        step_seconds = len(seeds) * _step_seconds(plan)
+        if is_double and len(seeds) * _trial_seconds(plan) > SHORT_RUN_SECONDS:
+            head_start = min(int(HEAD_START_SECONDS / step_seconds), plan.steps)
+            trials, compiled_notes = _hand_over(plan, seeds, head_start, jobs, progress)
+            return trials, notes | compiled_notes
+
+    xp = _library(engine) if is_double else Float32(_library(engine))
+    with _room_on_the_device():
+        if plan.until is not None:
+            return _on_arrays([Run(plan, seed, xp, world_for) for seed in seeds], Stop(plan), progress), notes
+        ticks = [_ticker(progress, k, len(seeds), plan) for k in range(len(seeds))]
+        return [run_trial(plan, seed, xp, tick, world_for) for seed, tick in zip(seeds, ticks, strict=True)], notes
+
+
+def _needs_arrays(plan: Plan) -> str:
+    """What keeps the job from compiled code, as far as that is known without compiling."""
+    if plan.downlink:
+        return "with a compressor for each link"
+    if getattr(plan.problem, "runs_on_arrays", False):
+        return "for a PyTorch model"
+    return "that acts on each tensor" if plan.method.shapes or isinstance(plan.compressor, ByTensor) else ""
+
+
+@contextmanager
+def _room_on_the_device() -> Iterator[None]:
+    try:
+        yield
+    except MemoryError as error:
+        if not type(error).__module__.startswith("cupy"):
+            raise
+        advice = "take fewer workers or entries, dtype float32, or the engine numba"
+        raise UsageError(f"the job does not fit into the GPU ({str(error).rstrip('.')}); {advice}.") from None
+
+
+def _on_arrays(runs: list[Run], stop: Stop, progress: Progress) -> list[Trial]:
+    """Finish trials that have begun, or that must pause together."""
+    plan = stop.plan
+    if plan.until is None:
+        return [run.finish(_ticker(progress, k, len(runs), plan)) for k, run in enumerate(runs)]
+    for step in stop.pauses(runs):
+        for run in runs:
+            run.pause_at(step, _ticker(progress, 0, 1, plan) if run is runs[-1] else None)
+    return _ended(runs, stop)
+
+
+def _ended(runs: list[Run], stop: Stop) -> list[Trial]:
+    """The trials of runs that have reached their last pause."""
+    plan = stop.plan.ended_at(stop.step)
+    for run in runs:
+        run.end_at(plan)
+    return [run.finish() for run in runs]
+
+
+def _step_seconds(plan: Plan) -> float:
+    """The estimated time of one step of one trial on NumPy."""
+    data = getattr(plan.problem, "A", None)
+    data_entries = getattr(data, "size", plan.n * plan.d**2)
+    return plan.n * WORKER_STEP_SECONDS + (data_entries + plan.size) * ENTRY_SECONDS
+
+
+def _trial_seconds(plan: Plan) -> float:
+    """The estimated time of one trial on NumPy.  On a small problem, messages and records take most of it."""
+    compression = 0.0 if plan.compressor is None else plan.n * _MESSAGE_SECONDS
+    return plan.steps * (_step_seconds(plan) + compression) + len(plan.records) * _RECORD_SECONDS
+
+
+def _stream(plan: Plan, seeds: list[Seed], jobs: int | None, progress: Progress) -> list[Trial]:
+    """Run a large job worker by worker."""
+    if plan.until is not None:
+        return _on_arrays([Run(plan, seed, world=streamed_world) for seed in seeds], Stop(plan), progress)
+    steps_done = dict.fromkeys(seeds, 0)
+    stopped = threading.Event()
+
+    def trial(seed: Seed) -> Trial:
+        def tick(t: int) -> None:
+            steps_done[seed] = t
+            if stopped.is_set():
+                raise CancelledError
+
+        return Run(plan, seed, world=streamed_world).finish(tick)
+
+    def share(seed: Seed) -> float:
+        return max(1, steps_done[seed]) / plan.steps
+
+    return in_threads(trial, seeds, jobs, progress, share=share, stop=stopped.set)
+
+
+def _hand_over(plan: Plan, seeds: list[Seed], step: int, jobs: int | None, progress: Progress) -> Outcome:
+    """Begin on arrays.
+
+    At the given step, compiled code continues with the same states, records and random generators.
+    """
+    runs = [Run(plan, seed) for seed in seeds]
+    stop = Stop(plan)
+    if plan.until is not None and _stop_before(step, runs, stop):
+        return _ended(runs, stop), {}
+    for run in runs:
+        run.advance(step)
+    if plan.until is None and all(run.out.diverged for run in runs):
+        return [run.out for run in runs], {}
+    warn = logging.getLogger("verify_rates").warning
+    notice = threading.Timer(PATIENCE_SECONDS, warn, [_first_numbers(runs[0])])
+
+    def report(share: float) -> None:
+        if share:
+            notice.cancel()
+        if progress:
+            progress(share)
+
+    try:
+        if os.environ.get("VERIFY_RATES_PROGRESS") != "0":
+            notice.start()
+        trials, notes = take_over(plan, runs, jobs, report, stop)
+        return trials, notes | {"engine": "numba", "compiled_from_step": step}
+    except Unsupported as reason:
+        notes = {"not_compiled": str(reason)}
+    finally:
+        notice.cancel()
+    return _on_arrays(runs, stop, progress), notes
+
+
+def _stop_before(last: int, runs: list[Run], stop: Stop) -> bool:
+    """Take the runs to their pauses up to a step, and say whether they stop there."""
+    for step in stop.pauses(runs):
+        if step > last:
+            return False
+        for run in runs:
+            run.pause_at(step)
+    return True
+
+
+def _first_numbers(run: Run) -> str:
+    """What a user reads while the compiler works."""
+    plan = run.plan
+    parts = [f"{run.t} of {plan.steps} steps are done"]
+    if run.t and not run.out.diverged:
+        world = world_of(plan, (0, 0))  # one of its own, because a measure may draw
+        with np.errstate(all="ignore"):
+            values = measure(plan, state_of(plan, run.out.final), world, plan.hyper(run.t))
+        for name, first, now in zip(plan.measures, run.out.values[0], values, strict=True):
+            parts.append(f"{name} went from {first:.4g} to {now:.4g}")
+    return f"verify-rates: {', '.join(parts)}. Preparing machine code for the rest ..."
+
+
+def _ticker(progress: Progress, finished: int, trials: int, plan: Plan) -> Tick:
+    if not progress:
+        return None
+    return lambda t: progress((finished + max(t, 1) / plan.steps) / trials)
+
+
+def _library(engine: str | ModuleType) -> ModuleType:
+    if not isinstance(engine, str):
+        return engine
+    if engine not in ENGINES:
+        raise nearest(engine, [*ENGINES, "auto"], "engine")
+    try:
+        xp = importlib.import_module(str(ENGINES[engine]))
+    except ImportError as error:
+        is_missing = isinstance(error, ModuleNotFoundError) and error.name == ENGINES[engine]
+        cause = " ".join(str(error).split()).rstrip(".")
+        state = "is not installed" if is_missing else f"is installed but does not load ({cause})"
+        raise UsageError(f"engine {engine!r} needs the package {ENGINES[engine]}, which {state}.") from None
+    try:
+        xp.zeros(1)
+    except Exception as error:  # every library has its own error for a missing device
+        raise UsageError(f"engine {engine!r} finds no device to run on ({str(error).rstrip('.')}).") from None
+    return xp
+
+
+class Float32(ModuleType):
+    """An array library whose ``asarray`` rounds to float32.
+
+    All data, draws and states enter a run through that function.
+    """
+
+    def __init__(self, xp: ModuleType) -> None:
+        super().__init__(f"{xp.__name__} in float32")
+        self.xp = xp
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self.xp, name)
+
+    def asarray(self, v: ArrayLike, dtype: DTypeLike | None = None) -> np.ndarray:
+        array = self.xp.asarray(v, dtype=dtype)
+        if array.dtype == self.xp.float64:
+            return self.xp.asarray(array, dtype=self.xp.float32)
+        return array

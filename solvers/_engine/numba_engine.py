@@ -1,0 +1,449 @@
+"""The compiled engine: whole trajectories without Python's interpreter.
+
+One driver, ``drive``, takes the steps of a trial (one seed) and records its measures.  It knows neither methods nor
+problems.  It calls the step, the measures and the kernels (a compiled gradient or compressor) by their addresses.
+These lie with all data of the trial in its "world", an array of 64-bit words.
+
+Most steps and measures have graphs, which are lists of their operations.  The "machine", a compiled interpreter, runs
+these, so they need no compiling.  Numba compiles the others.
+
+``take_over`` continues trials that may have begun on arrays: ``_functions`` prepares the step and the measures,
+``_job`` fills each world, and threads drive them.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
+from functools import partial
+from typing import NamedTuple, cast
+
+import numpy as np
+from numba import njit, types
+from numba.core.caching import NullCache
+from numba.core.dispatcher import Dispatcher
+from numba.core.typing import Signature
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.arrays import Run
+from verify_rates.solvers._engine.compiler import machine
+from verify_rates.solvers._engine.compiler.assembler import Code, assemble
+from verify_rates.solvers._engine.compiler.instructions import Block, Translator
+from verify_rates.solvers._engine.compiler.untraced_steps import compiled_measure, compiled_step
+from verify_rates.solvers._engine.curves import Stop
+from verify_rates.solvers._engine.plan import Measure, Plan, Progress, Seed, Trial
+from verify_rates.solvers._engine.staleness import Reads
+from verify_rates.solvers._engine.threads import _in_pool, before_the_end, in_groups, in_threads
+from verify_rates.solvers._kernels.draws import generator, generator_rows
+from verify_rates.solvers._kernels.kernel_cache import kept
+from verify_rates.solvers._kernels.world import (
+    COMPRESSES,
+    GRADS,
+    INTS,
+    MEASURE,
+    PLACES,
+    STEP,
+    VALUES,
+    address,
+    call_measure,
+    call_step,
+    finite,
+    room,
+    shaped,
+    store,
+    words_of,
+    world_at,
+)
+from verify_rates.solvers._losses import HasHeldOut, held_out_loss, loss
+from verify_rates.solvers._tracing.graph import Graph
+from verify_rates.solvers._tracing.measure import graphs_of
+from verify_rates.solvers._tracing.tracer import Untraceable
+from verify_rates.solvers._worker_weights import weights_of
+from verify_rates.solvers.measures import function_gap
+from verify_rates.solvers.oracle import Data
+
+# Where the members that change during a trial lie among the words of its world.
+AT_STEP = PLACES["t"]
+AT_MATRIX = PLACES["now"]
+AT_EXACT = PLACES["exact"]
+AT_WHICH = PLACES["which"]
+AT_END = PLACES["end"]
+AT_CONCLUDES = PLACES["concludes"]
+AT_PAUSE = PLACES["paused_at"]
+
+_TRACKS = ("mean", "best", "average")  # the order of ``w.every``
+_MEAN, _BEST, _AVERAGE = range(3)
+_LOSS_DETAILS: dict[Measure, int] = {loss: machine._LOSS, held_out_loss: machine._HELD_OUT_LOSS}
+
+
+# --- the driver ------------------------------------------------------------------------------------------------------
+
+
+@kept(_nrt=False)
+def _differences(w, s):
+    """The sum of the squared distances of the workers' models from the first worker's."""
+    total = 0.0
+    for start in w.models:
+        models = shaped(s, start, (w.n, w.d))
+        for i in range(1, w.n):
+            for j in range(w.d):
+                total += (models[i, j] - models[0, j]) ** 2
+    return total
+
+
+@kept(types.boolean(INTS))
+def drive(words: np.ndarray) -> bool:
+    """One trial in its world, up to a pause or to its end; False where the state has left the finite numbers."""
+    w = world_at(words)
+    records = w.records
+    table = w.table
+    measures = w.measures.size
+    T = w.end
+    last_row = table.shape[0] - 1
+    s = w.final
+    total = w.total  # of the states; at the end their average
+    values = np.zeros(measures)
+    is_finite = finite(s)
+    record = 0
+    while records[record] < w.t:
+        record += 1
+    bits = w.bits[record]
+
+    for t in range(w.t, T + 1):
+        words[AT_STEP] = t
+        words[AT_MATRIX] = w.order[min(t, w.order.size - 1)]
+        w.used[0] = 0
+        recorded = t == records[record]
+        if recorded and t != w.paused_at:
+            w.bits[record] = bits = w.sent[0] / w.n
+        if not is_finite or w.control[0] != 0:  # before a compressor sees what is not a number
+            break
+        if t == w.paused_at:
+            store(w.values[record], values, 0)
+        elif recorded or w.every[_MEAN] or w.every[_BEST]:
+            words[AT_EXACT] = 1
+            for j in range(measures):
+                words[AT_WHICH] = j
+                values[j] = call_measure(w.measures[j], s, w, table[min(t, last_row)])
+            words[AT_EXACT] = 0
+        if recorded:
+            store(values, w.values[record], 0)
+            store(w.means, w.sums[record], 0)
+            w.differences[record] = _differences(w, s)
+            if w.states.shape[0] > 0:
+                store(s, w.states[record], 0)
+            record += 1
+        if recorded or w.every[_BEST]:
+            for j in range(measures):
+                w.best[j] = np.fmin(w.best[j], values[j])
+        if t == T:
+            break
+        if recorded or w.every[_MEAN]:
+            for j in range(measures):
+                w.means[j] += values[j]
+        if recorded or w.every[_AVERAGE]:
+            for field in range(0, w.plain.size, 2):
+                for k in range(w.plain[field], w.plain[field] + w.plain[field + 1]):
+                    total[k] += s[k]
+        is_finite = call_step(w.step, s, w, table[min(t, last_row)])
+
+    for k in range(record, records.size):
+        w.bits[k] = bits
+    if is_finite and not w.concludes:
+        words[AT_PAUSE] = T
+        return True
+    for j in range(measures):
+        w.means[j] = w.means[j] / w.counts[0] if is_finite else np.nan
+    if is_finite:
+        for k in range(s.size):
+            total[k] /= w.counts[1]
+        words[AT_STEP] = T
+        words[AT_MATRIX] = w.order[min(T, w.order.size - 1)]
+        words[AT_EXACT] = 1
+        for j in range(measures):
+            words[AT_WHICH] = j
+            w.at_average[j] = call_measure(w.measures[j], total, w, table[min(T, last_row)])
+    return is_finite
+
+
+# --- the kernels of problems and compressors -------------------------------------------------------------------------
+
+_LOOP_SOURCES = {  # loops that call one worker's kernel for all workers
+    GRADS: """def outer(w, first, x, gens, exact, out):
+    data = w.data
+    for i in range(first, first + out.shape[0]):
+        inner(data, i, x[min(i, x.shape[0] - 1)], generator(gens, i), exact != 0, out[i - first])""",
+    VALUES: """def outer(w, x):
+    total, data = 0.0, w.data
+    for i in range(w.n):
+        total += w.weights[i] * inner(data, i, x)
+    return total / w.n""",
+    COMPRESSES: """def outer(w, v, gens, out):
+    bits = 0.0
+    for i in range(v.shape[0]):
+        bits += inner(v[i], w.params, generator(gens, i), out[i])
+    return bits""",
+}
+
+_HELD_OUT_LOOP = _LOOP_SOURCES[VALUES].replace("w.weights[i] * ", "")  # held-out samples belong to no worker
+
+_loops: dict[tuple[Callable[..., object], Signature], Dispatcher] = {}
+
+
+def _for_all(kernel: Callable[..., object], signature: Signature, source: str = "") -> int:
+    """The address of the loop over the workers for this kernel."""
+    if (kernel, signature) not in _loops:
+        scope: dict[str, object] = {"inner": kernel, "generator": generator, "__name__": __name__}
+        exec(source or _LOOP_SOURCES[signature], scope)
+        loop = cast(Callable[..., object], scope["outer"])
+        kernel_is_kept = not isinstance(vars(kernel)["_cache"], NullCache)
+        compiler = kept if kernel_is_kept else njit
+        _loops[kernel, signature] = compiler(signature, nogil=True, _nrt=False)(loop)
+    return address(_loops[kernel, signature], signature)
+
+
+# --- running ---------------------------------------------------------------------------------------------------------
+
+
+class Job(NamedTuple):
+    """The world of one trial, with the objects that must stay alive while it runs."""
+
+    words: np.ndarray
+    members: dict[str, object]
+    run: Run
+
+
+class _Functions(NamedTuple):
+    """The step and the measures of a job, as the driver calls them."""
+
+    code: Code
+    members: dict[str, object]  # of the world; all trials share them
+    notes: dict[str, object]  # for the history's settings
+    rings: dict[str, int]  # the register of each queue whose items stay in their places
+
+    def may_use(self, operation: int) -> bool:
+        """A function that is compiled alone may do what any operation of the machine does."""
+        return "compiled_alone" in self.notes or operation in self.code.rows[:, 0]
+
+
+def _measure_graphs(plan: Plan, measure: Measure) -> list[Graph]:
+    graphs = graphs_of(measure, plan.method.state, plan.hyper(0), plan.delta, plan.moving)
+    if len(graphs) > 1:
+        raise Untraceable("it tests a schedule or a coin")
+    return graphs
+
+
+def _functions(plan: Plan) -> _Functions:
+    """The machine takes each function whose graphs can be listed.  The others are compiled."""
+    translator = Translator(plan)
+    reasons: dict[str, str] = {}
+
+    def translated(name: str, graphs: Callable[[], list[Graph]]) -> Block | None:
+        try:
+            listed = graphs()
+        except Exception as error:  # the user's code may fail in any way on a path that no run takes
+            reasons[name] = str(error)
+            return None
+        try:
+            return translator.translate(listed)
+        except Untraceable as error:
+            reasons[name] = str(error)
+            return None
+
+    def of_measure(name: str, measure: Measure) -> Block | None:
+        if measure not in (loss, held_out_loss):
+            return translated(name, partial(_measure_graphs, plan, measure))
+        block = translator.translate(_measure_graphs(plan, function_gap))
+        for k, instruction in enumerate(block.instructions):
+            if instruction.op == machine.GAP:
+                block.instructions[k] = replace(instruction, detail=_LOSS_DETAILS[measure])
+        return block
+
+    step_block = translated(plan.method.name, lambda: plan.method.program.every(plan.hyper(0), plan.moving))
+    blocks = [of_measure(name, f) for name, f in plan.measures.items()]
+    code = assemble(translator, [step_block, *blocks])
+    step = machine.step if step_block else compiled_step(plan)
+    pairs = zip(blocks, plan.measures.values(), strict=True)
+    measures = [machine.measure if block else compiled_measure(plan, f) for block, f in pairs]
+    members = {"step": address(step, STEP), "measures": np.array([address(f, MEASURE) for f in measures], np.int64)}
+    rings = translator.rings if step_block else {}
+    starts = {name: plan.size + field.place for name, field in translator.fields.items()}
+    plain = [(starts[name], field.size) for name, field in translator.fields.items() if name not in rings]
+    members["plain"] = np.array(plain, np.int64).ravel()
+    members["models"] = np.array([starts[name] for name in plan.models], np.int64)
+    compiled = (machine.execute, step, *measures, drive)
+    notes: dict[str, object] = {"from_cache": all(f.stats.cache_hits for f in compiled)}
+    if reasons:
+        notes["compiled_alone"] = reasons
+    return _Functions(code, members, notes, rings)
+
+
+def _counts(plan: Plan) -> np.ndarray:
+    return np.array([plan.counted("mean"), plan.counted("average")], np.int64)
+
+
+def _shared_members(plan: Plan, functions: _Functions, grad: Callable[..., None], data: Data) -> dict[str, object]:
+    """What the worlds of all trials have in common."""
+    kernel, params = (None, np.zeros(0)) if plan.compressor is None else plan.compressor.compiled()
+    constants = plan.problem.constants
+    has_values = functions.may_use(machine.GAP) and hasattr(plan.problem, "compiled_value")
+    held_out = cast(HasHeldOut, plan.problem).compiled_held_out() if held_out_loss in plan.measures.values() else None
+    return {
+        "n": plan.n,
+        "d": plan.d,
+        "weights": weights_of(plan.problem),
+        "grad": _for_all(grad, GRADS),
+        "value": _for_all(plan.problem.compiled_value(), VALUES) if has_values else 0,
+        "held_out": _for_all(held_out, VALUES, _HELD_OUT_LOOP) if held_out else 0,
+        "data": tuple(map(np.ascontiguousarray, data)),
+        "x_star": np.full(plan.d, math.nan) if constants.x_star is None else constants.x_star,
+        "f_star": float(constants.f_star[0]),
+        "compress": 0 if kernel is None else _for_all(kernel, COMPRESSES),
+        "params": params,
+        "delta": plan.delta,
+        "table": plan.table,
+        "records": plan.records,
+        "counts": _counts(plan),
+        "every": np.array([name in plan.track for name in _TRACKS], np.int64),
+    }
+
+
+def _members_of_stale(reads: Reads | None) -> dict[str, object]:
+    """The ring and the ages, as the array engine has left them."""
+    table = reads.table if reads else None
+    return {
+        "past": np.stack(reads.models) if reads else np.zeros((0, 0)),
+        "ages": np.zeros(0, np.int64) if table is None else table.ravel(),
+        "age_draws": generator_rows([reads.generator] if reads else []),
+        "stale_calls": np.full(1, reads.calls if reads else 0, np.int64),
+        "arrival_weights": np.array(reads.weights if reads else (), float),
+        "first_row": reads.first_row if reads else 0,
+        "has_arrivals": int(bool(reads and reads.has_arrivals)),
+    }
+
+
+def _job(run: Run, shared: dict[str, object], functions: _Functions) -> Job:
+    w = run.world
+    assert w.twins is not None
+    first, second = w.twins if functions.may_use(machine.WORD) else ([], [])
+    own = {
+        "t": run.t,
+        "end": run.plan.steps,
+        "concludes": 1,
+        "paused_at": run.paused_at,
+        "now": 0,
+        "exact": 0,
+        "which": 0,
+        "W": w.W,
+        "order": w.order,
+        "pushes": w.W if w.pushes is None else w.pushes,
+        "early": w.early,
+        "sampled": w.sampled or 0,
+        "taking_part": np.zeros(run.plan.n, np.int64),
+        "sampled_at": np.full(1, -1, np.int64),
+        "total": run.total,
+        "sent": np.array([w.sent * run.plan.n]),
+        "room": room(),
+        "used": np.zeros(1, np.int64),
+        "gens": generator_rows(w.gens),
+        "first": generator_rows(first),
+        "second": generator_rows(second),
+        "shared": generator_rows([w.shared]),
+    }
+    results = {name: getattr(run.out, name) for name in Trial._fields if name != "diverged"}
+    members = {**shared, **functions.code.members(), **own, **_members_of_stale(w.reads), **results}
+    for name, member in members.items():
+        if isinstance(member, np.ndarray):
+            members[name] = np.ascontiguousarray(member)
+    return Job(words_of(members), members, run)
+
+
+def _driven(job: Job) -> None:
+    try:
+        job.run.out = job.run.out._replace(diverged=not drive(job.words))
+    except machine.MissingItem:
+        index = cast(np.ndarray, job.members["registers"])[machine.MISSING_INDEX]
+        where = f"{job.run.plan.method.name} at step {job.words[AT_STEP]}"
+        raise UsageError(f"{where}: a queue of tau = {job.run.plan.tau} items has no item {index:g}.") from None
+
+
+def _finished(job: Job, rings: dict[str, int]) -> Trial:
+    _driven(job)
+    registers = cast(np.ndarray, job.members["registers"])
+    for name, register in rings.items():
+        queue = job.run.plan.split(job.run.out.final)[name]
+        queue[...] = np.roll(queue, -int(registers[register]), axis=0)
+    return job.run.out
+
+
+def run_trials(
+    plan: Plan, seeds: list[Seed], jobs: int | None = None, progress: Progress = None
+) -> tuple[list[Trial], dict[str, object]]:
+    """Run all trials in compiled code from the start."""
+    return take_over(plan, [Run(plan, seed) for seed in seeds], jobs, progress)
+
+
+def take_over(
+    plan: Plan, runs: list[Run], jobs: int | None, progress: Progress, stop: Stop | None = None
+) -> tuple[list[Trial], dict[str, object]]:
+    """Finish the trials in compiled code.  ``stop`` has their next pause, if they have paused before."""
+    if hasattr(plan.problem, "terms"):
+        raise Unsupported("a compiled run of a sum: its terms have no kernels; engine='numpy' runs it")
+    if not hasattr(plan.problem, "compiled"):
+        raise Unsupported(f"a compiled run of {plan.problem.name}: it has no kernel; engine='numpy' runs it")
+    began = time.perf_counter()
+    if progress:
+        progress(0.0)
+    kernel = plan.problem.compiled()  # it may refuse, and then the machine need not be loaded
+    functions = _functions(plan)
+    interrupted = np.zeros(1, np.int64)
+    interrupt = partial(interrupted.fill, 1)
+    shared = _shared_members(plan, functions, *kernel) | functions.members | {"control": interrupted}
+    notes = {"compile_seconds": time.perf_counter() - began} | functions.notes
+    if plan.until is not None:
+        all_jobs = [_job(run, shared, functions) for run in runs]
+        ended = _until_they_stop(all_jobs, stop or Stop(plan), jobs, progress, interrupt)
+        return [_finished(job, functions.rings).first_records(len(ended.records)) for job in all_jobs], notes
+    words: dict[Run, np.ndarray] = {}
+
+    def finish(run: Run) -> Trial:
+        job = _job(run, shared, functions)  # only the trials that are running hold spare memory
+        words[run] = job.words
+        return _finished(job, functions.rings)
+
+    def share(run: Run) -> float:
+        steps_done = int(words[run][AT_STEP]) if run in words else run.t
+        return max(1, steps_done) / plan.steps
+
+    trials = in_threads(finish, runs, jobs, progress, share=share, stop=interrupt)
+    return trials, notes
+
+
+def _until_they_stop(
+    all_jobs: list[Job], stop: Stop, threads: int | None, progress: Progress, interrupt: Callable[[], None]
+) -> Plan:
+    """Drive the jobs from pause to pause, and let them end at the last one.  Returns the plan of that length."""
+    groups = in_groups(all_jobs, threads)
+    report = before_the_end(progress)
+
+    def to_the_pause(group: Sequence[Job]) -> None:
+        for job in group:
+            job.words[AT_END] = stop.step
+            job.words[AT_CONCLUDES] = 0
+            _driven(job)
+
+    def share(group: Sequence[Job]) -> float:
+        return max(1, int(group[-1].words[AT_STEP])) / stop.plan.steps
+
+    with ThreadPoolExecutor(len(groups)) as pool:
+        for _ in stop.pauses([job.run for job in all_jobs]):
+            _in_pool(pool, to_the_pause, groups, report, share=share, stop=interrupt)
+            report(share(all_jobs))
+    ended = stop.plan.ended_at(stop.step)
+    for job in all_jobs:
+        cast(np.ndarray, job.members["counts"])[:] = _counts(ended)
+        job.words[AT_CONCLUDES] = 1
+    return ended

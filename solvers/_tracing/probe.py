@@ -1,0 +1,122 @@
+"""Compare a graph, the recorded operations of a step, with a call of the function on arrays and plain numbers.
+
+A function may do something else in a run than while it is recorded, for example if it tests a type.  So ``agrees`` runs
+both the graph and the function with ``Answers``, which gives made-up results for operations ("words") such as ``grad``.
+Both must call the same operations with the same arguments, and return the same fields.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any
+
+from verify_rates._support.lazy_imports import later
+from verify_rates.solvers._tracing.graph import MEASURED, OTHER, Graph, Hyper, Path, State, interpret
+from verify_rates.solvers._tracing.tracer import WORDS
+from verify_rates.solvers.words import Kind, World
+
+with later():
+    import numpy as np
+
+WORKERS = 3
+SCALES = (1.0, 1e-80, 1e80, 1.0, 1.0)  # of the coordinates, so that a threshold on the size of a vector shows
+ROUNDING = 1e-12  # NumPy may add a list of vectors in another order
+MAX_QUEUE = 10_000  # a longer queue has the same array for all items
+
+
+def _made_up(node_type: Any, seed: int, tau: int) -> Any:
+    """A value that is the same for the same seed."""
+    if node_type is MEASURED:
+        return 1.5 + math.sin(seed)
+    if node_type is OTHER:
+        return None
+    shape = node_type.shape(WORKERS, len(SCALES), tau if tau <= MAX_QUEUE else 1)
+    angles = np.arange(1.0, math.prod(shape) + 1).reshape(shape)
+    entries = np.sin(angles * (angles + seed) + seed) * SCALES
+    return np.broadcast_to(entries, (tau, *shape[1:])) if tau > MAX_QUEUE and node_type.is_queue else entries
+
+
+class Answers(World):
+    """Answers the words in the order of the graph, and keeps what it was asked."""
+
+    def __init__(self, graph: Graph, tau: int, delta: Callable[[], float]) -> None:
+        self.graph = graph
+        self.tau = tau
+        self.read_delta = delta
+        self.places = [i for i, node in enumerate(graph.nodes) if node.op in WORDS]
+        self.asked: list[object] = []
+
+    @property
+    def delta(self) -> float:
+        return self.read_delta()
+
+    def answer(self, word: str, args: tuple[Any, ...]) -> Any:
+        i = self.places[len(self.asked)]
+        nodes = self.graph.nodes
+        self.asked.append((word, _frozen(args)))
+        if nodes[i].op == "chance":
+            return nodes[i].value
+        pair = (
+            [node.type for node in nodes[i:] if node.op == "item" and node.args[0] == i]
+            if nodes[i].type is OTHER
+            else []
+        )
+        seed = len(nodes) + 2 * i
+        if pair:
+            return tuple(_made_up(node_type, seed + k, self.tau) for k, node_type in enumerate(pair))
+        return _made_up(nodes[i].type, seed, self.tau)
+
+
+def _answered(word: str) -> Callable[..., Any]:
+    return lambda world, *args: world.answer(word, args)
+
+
+for _word in WORDS:
+    setattr(Answers, _word, _answered(_word))
+
+
+def _frozen(value: Any) -> Any:
+    """A copy that a later change in place does not reach."""
+    if isinstance(value, dict):
+        return _frozen(tuple(value.items()))
+    if isinstance(value, (tuple, list)):
+        return tuple(map(_frozen, value))
+    return value if value is None or isinstance(value, str) else np.array(value, dtype=float)
+
+
+def _same(a: Any, b: Any) -> bool:
+    if isinstance(a, tuple) and isinstance(b, tuple):
+        return len(a) == len(b) and all(map(_same, a, b))
+    if not (isinstance(a, np.ndarray) and isinstance(b, np.ndarray)):
+        return type(a) is type(b) and a == b
+    if a.shape != b.shape:
+        return False
+    if a.tobytes() == b.tobytes():
+        return True
+    slack = ROUNDING * np.array(SCALES) if a.ndim else 0.0
+    return bool(np.isclose(a, b, rtol=ROUNDING, atol=slack, equal_nan=True).all())
+
+
+def agrees(
+    call: Callable[[State, World, Hyper, int], Sequence[Any]],
+    state: Callable[..., State],
+    kinds: Mapping[str, Kind],
+    path: Path,
+    h: Hyper,
+    t: int,
+    delta: Callable[[], float],
+) -> bool:
+    """Whether ``call``, which runs the function and lists its results, does on arrays what the path says."""
+    tau = int(getattr(h, "tau", 0))
+    records = []
+    for run in (call, lambda *given: interpret([path], *given)):
+        world = Answers(path.graph, tau, delta)
+        s = state(*(_made_up(kind, k, tau) for k, kind in enumerate(kinds.values())))
+        try:
+            with np.errstate(all="ignore"):
+                results = _frozen(run(s, world, h, t))
+        except Exception:  # the trace went through, so the two differ
+            return False
+        records.append((tuple(world.asked), results))
+    return _same(*records)

@@ -1,0 +1,52 @@
+"""The parts of a question that a step never uses, such as a compressor for a step that does not compress."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+from typing import NamedTuple
+
+from verify_rates.solvers._start_and_rounds import possible_words
+from verify_rates.solvers._step_inspection import every_word
+from verify_rates.solvers._tracing.graph import Hyper
+from verify_rates.solvers._tracing.time_dependence import clock_of
+from verify_rates.solvers.method import Method
+
+
+class Use(NamedTuple):
+    """The words that use a part, and what a step without them does not do."""
+
+    words: frozenset[str]
+    lack: str
+
+
+USES = {
+    "compressor": Use(frozenset({"compress", "masked"}), "never compresses"),
+    "graph": Use(frozenset({"gossip", "push"}), "never gossips"),
+    "noise": Use(frozenset({"grad", "uneven_grad", "grad_pair"}), "takes no stochastic gradient"),
+}
+
+
+def unused_parts(given: Collection[str], method: Method, hyper: Hyper | None = None) -> list[str]:
+    """The given parts that no step uses, at these hyper-parameters or else at any.
+
+    >>> from verify_rates.solvers.method import get_method
+    >>> unused_parts(["compressor", "noise"], get_method("gd"))
+    ['compressor']
+    """
+    if not given:
+        return []
+    words = set() if hyper is None else every_word(method, hyper)
+    lacking = [part for part in given if USES[part].words.isdisjoint(words)]
+    if not lacking or (hyper is not None and _is_read_whole(method, hyper)):
+        return lacking
+    return [part for part in lacking if USES[part].words.isdisjoint(possible_words(method))]
+
+
+def _is_read_whole(method: Method, hyper: Hyper) -> bool:
+    has_schedule = any(callable(value) or isinstance(value, list) for value in hyper)
+    return not has_schedule and clock_of(method.program, hyper).complete
+
+
+def unused_in_words(parts: Iterable[str]) -> str:
+    """Empty without such parts."""
+    return "; ".join(f"the {part} is unused, since this step {USES[part].lack}" for part in parts)

@@ -1,0 +1,115 @@
+"""What every operation of a step (a "word") declares, so that a check knows which of its shortcuts are valid.
+
+The ``Traits`` say whether it is random, whether it scales with its arguments, what is known of its sign, and whether a
+mean of its results needs more bits than one.  OF_WORDS lists them.  A nonlinear operator, such as clipping, has them in
+its class or in its inequalities.  ``traits_on`` collects them along one path through a step.
+"""
+
+from __future__ import annotations
+
+import enum
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from verify_rates.solvers._operators.builtin_operators import OPERATORS
+from verify_rates.solvers._operators.declaration import (
+    BuiltIn,
+    Operator,
+    built,
+    grows_in_a_mean,
+    of_one_call,
+    of_two_calls,
+)
+from verify_rates.solvers._operators.inequalities import Number
+from verify_rates.solvers._tracing.graph import NUMBER, Path
+from verify_rates.solvers._tracing.tracer import WORDS
+
+
+class Sign(enum.Enum):
+    """What is known of the sign of a word's result."""
+
+    ANY = "any"
+    ALIGNED = "its inner product with the argument is never negative"
+    NOT_NEGATIVE = "it is a number that is never negative"
+
+
+class Traits(NamedTuple):
+    """The declaration of a word.
+
+    Attributes
+    ----------
+    draws : it is random in every run.  Beyond that, a problem, a compressor or a topology may be random.
+    scales : if positions and gradients grow by one factor, so does its result.  A measured number grows by the square.
+    grows_in_a_mean : the workers' mean of its results takes more bits than one of them.
+    """
+
+    draws: bool = False
+    scales: bool = True
+    sign: Sign = Sign.ANY
+    grows_in_a_mean: bool = False
+
+
+OF_WORDS = {
+    word: traits
+    for words, traits in (
+        ("grad full_grad uneven_grad grad_pair grad_of prox prox_of implicit line_search", Traits()),
+        ("mean mean_sent spread gossip push delay low_rank_mean dct idct outside apply adjoint", Traits()),
+        ("total tree_mean cut_rank factor_mean", Traits()),
+        ("free require require_in epsilon_subgradient optimum consensus inner gap_of", Traits()),
+        ("gathered group_mean coordinate_mean part", Traits(sign=Sign.ALIGNED)),
+        ("masked", Traits(sign=Sign.ALIGNED)),  # the compressor draws the mask
+        ("compress", Traits(grows_in_a_mean=True)),
+        ("seldom", Traits(sign=Sign.ALIGNED, grows_in_a_mean=True)),
+        ("chance each flip stale", Traits(draws=True)),
+        ("sample", Traits(draws=True, sign=Sign.ALIGNED)),
+        ("sqrt log times divide factor_step", Traits(scales=False)),
+        ("sqnorm gap", Traits(sign=Sign.NOT_NEGATIVE)),
+    )
+    for word in words.split()
+}  # the nonlinear words with inequalities are operators, and declare this in their classes
+SOME_DIMENSION = 12  # in which the inequalities of an operator are read
+SHIFT = "a number added to a vector"
+
+
+def traits_of(word: str, numbers: Sequence[Number | None] = (), arguments: int = 1) -> Traits:
+    """The declaration of a word as a world names it, or of an operator.
+
+    A user's operator needs its numbers, and the number of its vectors.  None is a field that is no number.
+    """
+    if word in OF_WORDS:
+        return OF_WORDS[word]
+    operator = OPERATORS[word]
+    if issubclass(operator, BuiltIn):
+        scales, sign = operator.scales, Sign.ALIGNED if operator.aligned else Sign.ANY
+    else:
+        scales = None not in numbers and _has_no_size(built(operator, numbers, SOME_DIMENSION), arguments)
+        sign = Sign.ANY
+    return Traits(operator.draws, scales, sign, grows_in_a_mean(operator))
+
+
+def draws(word: str) -> bool:
+    """Whether a word or an operator of this name is random in every run."""
+    declared = OF_WORDS.get(word) or OPERATORS.get(word)
+    return declared is not None and declared.draws
+
+
+def _has_no_size(operator: Operator, arguments: int) -> bool:
+    """A bound knows only the inequalities.  If they have no constant term, it holds at every size."""
+    inequalities = [*of_one_call(operator, arguments), *of_two_calls(operator, arguments)]
+    return not any(inequality.constant for inequality in inequalities)
+
+
+def traits_on(path: Path) -> list[tuple[str, Traits]]:
+    """The words of a path in order, with operators under their own names."""
+    graph, values = path
+    found = []
+    for node in graph.nodes:
+        if node.op == "operate":
+            _, name, more, numbers = (graph.nodes[a] for a in node.args)
+            found.append((name.value, traits_of(name.value, [values[a] for a in numbers.args], 1 + len(more.args))))
+        elif node.op in WORDS:
+            found.append((node.op, traits_of(node.op)))
+        elif node.op in ("add", "sub") and any(map(graph.is_vector, node.args)):
+            shifts = [a for a in node.args if graph.nodes[a].type is NUMBER and values[a]]
+            found += [(SHIFT, Traits(scales=False))] * len(shifts)
+    return found

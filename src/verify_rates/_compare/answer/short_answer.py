@@ -1,0 +1,210 @@
+"""The short answer of a comparison: the winners, one table of seconds, and the caveats.  It fits a screen.
+
+A ``Sweep`` has the results over one range, of latencies or of bandwidths.  A ``Race`` regroups them for one problem: it
+has a ``Study`` for each method, and its ``cases`` have the methods' ``Point`` objects on each network.  The table shows
+their ``tuned`` seconds, with a column for each network.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.answer import text
+from verify_rates._compare.answer.caveats import list_caveats
+from verify_rates._compare.answer.headline import Finish, write_headline
+from verify_rates._compare.answer.races import Race, make_races
+from verify_rates._compare.answer.result import Basis, Point, Study
+from verify_rates._compare.answer.tables import align_columns, rows_of_study
+from verify_rates._compare.answer.text import Sweep
+from verify_rates._compare.answer.winners import TIE, count_good_predictions, distinct_runs
+from verify_rates._compare.number_formats import format_number, format_quantity, format_ratio
+from verify_rates._support.screen import COLUMNS, LINES, wrapped
+from verify_rates.checks.reports._notes import counted
+from verify_rates.theory._symbolic.vectors.hints import Hint
+
+MAX_LINES = LINES - 1  # the command adds a line on the files that it wrote
+FASTEST, TIED, UNDECIDED = "*", "=", "?"
+MARKS = {FASTEST: "fastest", TIED: "tied for first", UNDECIDED: "undecided"}
+GIGABIT = 1e9
+MAX_COLUMNS = 12  # of times
+NETWORK_ROWS = {"latency": "latency", "bandwidth": "bandwidth, Gbit/s", "delta": "delta"}
+
+
+def short_answer(sweeps: Sequence[Sweep], network: str) -> str:
+    """Write the answer for one screen.  If it is too long, it gives up blank lines, problems, and the last caveats."""
+    races = make_races(sweeps)
+    opening = _write_opening(sweeps[0].studies, races)
+    warnings = [*list_caveats(sweeps, races), *explain_open_verdict(sweeps[0].studies)]
+    closing = _write_closing(sweeps[0].studies, races, network)
+    answer = ""
+    for problems, shown_warnings, separator in _ever_shorter(len(races), len(warnings)):
+        parts = [opening, _tabulate(races, problems), [*_write_warnings(warnings, shown_warnings), *closing]]
+        answer = separator.join("\n".join(lines) for lines in parts)
+        if len(answer.splitlines()) <= MAX_LINES:
+            break
+    return answer
+
+
+def _ever_shorter(problems: int, warnings: int) -> Iterator[tuple[int, int, str]]:
+    """Yield ever shorter layouts: the numbers of problems and of caveats to show, and what stands between the parts."""
+    for shown in range(problems, 0, -1):
+        yield shown, warnings, "\n\n"
+        yield shown, warnings, "\n"
+    for shown_warnings in range(warnings, -1, -1):
+        yield 0, shown_warnings, "\n"
+
+
+def _write_warnings(warnings: Sequence[str], shown_warnings: int) -> list[str]:
+    """Write the first so many warnings, and count the others."""
+    more = (
+        [f"The details have {counted(len(warnings) - shown_warnings, 'more warning')}."]
+        if shown_warnings < len(warnings)
+        else []
+    )
+    return [wrapped(warning, later="  ") for warning in warnings[:shown_warnings]] + more
+
+
+def _write_opening(studies: Sequence[Study], races: Sequence[Race]) -> list[str]:
+    """Name the winners.  If a claim was tested or a bound is wrong, the verdict comes before them."""
+    winners = [wrapped(paragraph) for paragraph in write_headline(races)]
+    if not text.is_verdict_first(studies):
+        return winners
+    findings = text.list_findings([study for study in studies if text.is_verdict_first([study])])
+    return [text.verdict_line(studies), *(wrapped(finding, "  ", "    ") for finding in findings), *winners]
+
+
+def explain_open_verdict(studies: Sequence[Study]) -> Iterator[str]:
+    """Say why the verdict is inconclusive, if the opening has not.  That explains the exit code."""
+    if text.has_verdict(studies) and text.verdict(studies) == text.INCONCLUSIVE and not text.is_verdict_first(studies):
+        yield f"The verdict on the bounds is {text.verdict_line(studies)}."
+        yield from text.list_findings([study for study in studies if not study.is_tested])
+
+
+def _write_closing(studies: Sequence[Study], races: Sequence[Race], network: str) -> list[str]:
+    lines = [
+        " ".join(describe_theory(studies, races)),
+        f"The seconds are modelled: {network}.",
+        f"{Hint.WHOLE_COMPARISON}.",
+    ]
+    return [wrapped(line, later="  ") for line in lines if line]
+
+
+def describe_theory(studies: Sequence[Study], races: Sequence[Race]) -> Iterator[str]:
+    """Say how well the runs were predicted, and whether the bounds have passed their tests."""
+    if not studies[0].is_measured:
+        yield "The steps are predicted on a quadratic model, and only runs show whether that holds."
+    elif runs := [run for race in races for run in distinct_runs(race.cases)]:
+        yield f"{count_good_predictions(runs)}."
+    if text.verdict(studies) == text.CONSISTENT and not text.is_verdict_first(studies):
+        # The basis RUNS means that a method has no bound.
+        has_all = all(study.is_tested and study.basis is not Basis.RUNS for study in studies)
+        untested = "" if has_all else ", but some methods have no tested bound"
+        yield f"Separate runs on hard functions stay under the bounds{untested}."
+    yield from warn_of_step_sizes([point for race in races for points in race.cases for point in points])
+
+
+def warn_of_step_sizes(points: Sequence[Point]) -> Iterator[str]:
+    """Warn that a bound's time is for its own step size, if a tuned one is clearly longer."""
+    ratios = [point.tuned_gamma / point.gamma for point in points]  # the runs' step size over the bound's
+    longest = max(filter(math.isfinite, ratios), default=1.0)
+    if longest > TIE:
+        times = format_ratio(longest)
+        yield f"The bounds are not about the tuned runs, whose step sizes are up to {times} times theirs."
+
+
+# --- the table --------------------------------------------------------------------------------------------------------
+
+
+def tabulate_seconds(sweeps: Sequence[Sweep]) -> list[str]:
+    """Return the seconds of all problems, methods and networks, as far as the columns allow."""
+    races = make_races(sweeps)
+    return _tabulate(races, len(races))
+
+
+def _tabulate(races: Sequence[Race], shown: int) -> list[str]:
+    """Return the table of the first so many problems.  If it is too wide, it takes fewer networks, evenly spread."""
+    if not shown:
+        return ["The details have the table of seconds."]
+    count = len(races[0].networks)
+    for columns in range(min(count, MAX_COLUMNS), 0, -1):
+        indices = [round(column * (count - 1) / max(columns - 1, 1)) for column in range(columns)]
+        times = [row for race in races[:shown] for row in rows_of_times(race, indices)]
+        rows = align_columns([*rows_of_networks(races[0], indices), *times])
+        if max(map(len, rows)) <= COLUMNS:
+            break
+
+    # All problems were aligned as one table.  Now their headings go between the rows.
+    remaining = iter(rows)
+    lines = [next(remaining) for _ in rows_of_networks(races[0], indices)]
+    for race in races[:shown]:
+        lines.append(wrapped(heading_of(race)))
+        lines += [next(remaining) for _ in rows_of_times(race, indices)]
+
+    legend = legend_of(races[:shown], indices)
+    for left_out, what in ((count - len(indices), "more network"), (len(races) - shown, "more problem")):
+        if left_out:
+            legend.append(f"the details have {counted(left_out, what)}")
+    return lines + ([wrapped("; ".join(legend), "  ")] if legend else [])
+
+
+def heading_of(race: Race) -> str:
+    seconds = "seconds" if race.studies[0].is_measured else "predicted seconds"
+    return f"{race.name}: {seconds} until {race.studies[0].accuracy}"
+
+
+def legend_of(races: Sequence[Race], indices: Sequence[int]) -> list[str]:
+    """Return the meanings of the marks that occur on these networks."""
+    methods = range(len(races[0].studies))
+    used = {_mark(race.cases[index], method) for race in races for index in indices for method in methods}
+    return [f"{mark} {meaning}" for mark, meaning in MARKS.items() if mark in used]
+
+
+def rows_of_networks(race: Race, indices: Sequence[int]) -> Iterator[list[str]]:
+    """Yield the header: the latency, the bandwidth and delta of the networks with these indices."""
+    for name, label in NETWORK_ROWS.items():
+        if name in race.networks[0]:
+            values = [race.networks[index][name] for index in indices]
+            cells = [
+                format_number(value / GIGABIT) if name == "bandwidth" else format_quantity(name, value)
+                for value in values
+            ]
+            yield [label, *(f"{cell} " for cell in cells)]
+
+
+def rows_of_times(race: Race, indices: Sequence[int]) -> Iterator[list[str]]:
+    """Yield a row of seconds for each method.  A single method leaves room for its interval and its tuned settings."""
+    cases = [race.cases[index] for index in indices]
+    if len(race.studies) == 1:
+        yield from _rows_of_one_method(race.studies[0], [point for (point,) in cases])
+        return
+    for method, study in enumerate(race.studies):
+        yield [_label(study), *(format_number(points[method].tuned) + _mark(points, method) for points in cases)]
+
+
+def _rows_of_one_method(study: Study, points: Sequence[Point]) -> Iterator[list[str]]:
+    """Yield the seconds of a single method, their interval, and its tuned settings."""
+    has_interval = any(point.tuned_low < point.tuned_high for point in points)
+    label = f"{_label(study)}, measured" if has_interval else _label(study)
+    yield [label, *(f"{format_number(point.tuned)} " for point in points)]
+    if has_interval:
+        yield ["  95 % interval from", *(f"{format_number(point.tuned_low)} " for point in points)]
+        yield ["  to", *(f"{format_number(point.tuned_high)} " for point in points)]
+    for name, row in rows_of_study(study, points).items():
+        if name.startswith("  with "):  # the row of a tuned setting, such as "with H"
+            yield [name, *row]
+
+
+def _label(study: Study) -> str:
+    """Return the method's title, cut so that half of the screen stays for the numbers."""
+    return study.title if len(study.title) <= COLUMNS // 2 else f"{study.title[: COLUMNS // 2 - 3]}..."
+
+
+def _mark(points: Sequence[Point], method: int) -> str:
+    """Return the sign beside a method's time: fastest, tied, undecided, or a space."""
+    finish = Finish.of(points)
+    if len(points) == 1 or method not in finish.first:
+        return " "
+    if finish.is_won:
+        return FASTEST
+    return UNDECIDED if finish.is_undecided else TIED

@@ -1,0 +1,333 @@
+"""DeCo-SGD and its two static rivals on a recorded bandwidth trace.
+
+All three take the steps of ``dd_ef_sgd``: SGD with error feedback, whose messages keep the fraction delta of the
+entries and arrive tau steps late.  They differ in how tau and delta are chosen.
+
+- ``StaticDeco`` applies DeCo's rule once, to the mean bandwidth and latency of the trace.
+- ``AdaptiveDeco`` applies it again and again during a run.  Each start in the trace thus has its own ``Course``, the
+  sequence of tau and delta.  Seed number j runs on that of start number j.
+- ``BestInHindsight`` tunes them by runs on the whole trace, on a finer grid than usual.
+
+The step size and the batch of all three are tuned by the usual search.  The rule depends on the network, so the first
+two are experiments on a single network.
+
+DeCo's rule tries two delays: the least one that covers the latency, and the next.  Each gets the largest delta at which
+no step waits for a message.  Of these two pairs it takes the one with the smaller objective, by default ``(1 -
+delta)/(delta (1 - delta/2)^tau)``.
+
+An ``Experiment`` is one method on one problem.  Its ``complete`` adds the other hyper-parameters to a choice of the
+tuned settings.
+"""
+
+from __future__ import annotations
+
+import bisect
+import math
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, fields, replace
+from functools import cache, cached_property, partial
+from typing import TypeVar
+
+import numpy as np
+
+from verify_rates._compare.question.axes import Link
+from verify_rates._compare.question.bandwidth_trace import Recording
+from verify_rates._compare.question.deco_options import Control
+from verify_rates._compare.question.entries import DELAY
+from verify_rates._compare.question.settings import BATCHES, DELTA, POWERS_OF_TWO, Choice, Setting, Settings, batches_of
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.costs import Bits
+from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.runner import Record, Run, Runner
+from verify_rates._compare.runs.search_space import Known, SearchSpace, Steps
+from verify_rates._compare.runs.trace_costs import TraceCosts
+from verify_rates.solvers._engine import arrays
+from verify_rates.solvers._engine.curves import Stop
+from verify_rates.solvers._engine.engine_choice import Float32
+from verify_rates.solvers._engine.preparation import make_plan
+from verify_rates.solvers._engine.tensor_operations import world_for
+from verify_rates.solvers.oracle import Compressor
+from verify_rates.theory._planning.closed_loop import Course, Rule
+
+DELTAS_PER_OCTAVE = 16  # the rule chooses among these, down to the least delta of the usual tuning
+SHORT_DELAY = 32  # steps; with a long delay there is no prediction
+FINER_FACTOR = 1.5  # the finer grid has this multiple of each power of 2
+ROUNDING = 1e-9  # relative, of the bits that fit into a step
+
+Kind = TypeVar("Kind", bound=Experiment)
+
+
+def convert_to(kind: type[Kind], experiment: Experiment) -> Kind:
+    """Return an experiment of this class with the same fields."""
+    return kind(*_field_values(experiment))
+
+
+def _field_values(experiment: object) -> tuple:
+    return tuple(getattr(experiment, member.name) for member in fields(Experiment))
+
+
+class StaticDeco(Experiment):
+    """Delay and compression by DeCo's rule for the means of the trace.
+
+    Only the batch is left to tune.  A larger one makes a step longer, so the rule chooses anew for each batch.
+    """
+
+    def __reduce__(self) -> tuple[type[Experiment], tuple[object, ...]]:
+        return type(self), _field_values(self)
+
+    @property
+    def mean_link(self) -> Link:
+        (link,) = self.plan.links
+        return link
+
+    @property
+    def control(self) -> Control:
+        assert self.entry.control is not None
+        return self.entry.control
+
+    @property
+    def recording(self) -> Recording:
+        assert self.plan.recording is not None
+        return self.plan.recording
+
+    @cached_property
+    def without_rule(self) -> Experiment:
+        """The same method as an ordinary experiment, with any fixed delay and delta."""
+        return convert_to(Experiment, self)
+
+    def search_space(self, link: Link) -> SearchSpace:
+        """Return the choices of the batch.  The delay and delta have placeholders, which ``complete`` replaces."""
+        space = self.without_rule.search_space(link).restrict({DELTA: 1.0, DELAY: 0})
+        return replace(space, costs=self.costs)
+
+    @cached_property
+    def mildest(self) -> Choice:
+        """The choice at which searches begin: the least batch whose delay is short.
+
+        The prediction is tried here first, so a long delay would leave all batches without one.
+        """
+        space = self.search_space(self.mean_link)
+        choices = [space.mildest | {BATCHES: count} for count in space.values.get(BATCHES, ())]
+        return next((choice for choice in choices if self.complete(choice)[DELAY] <= SHORT_DELAY), space.mildest)
+
+    def complete(self, choice: Settings) -> dict[str, float]:
+        """Return the choice with the delay and the delta that the rule picks for its batch."""
+        tau, delta = self.rule(batches_of(choice)).choice(self.mean_link.bandwidth, self.mean_link.latency)
+        return {**super().complete(choice), DELTA: delta, DELAY: tau}
+
+    @cached_property
+    def rule(self) -> Callable[[int], Rule]:
+        """A function from the batches of a gradient to DeCo's rule for such steps."""
+
+        @cache
+        def rule(batches: int) -> Rule:
+            costs = self._plain_costs.time_line(self.mean_link, Choice({DELTA: 1.0, DELAY: 0, BATCHES: batches})).costs
+            seconds = max(costs.compute) + costs.encode  # until the slowest worker has computed and compressed
+            return Rule(seconds, self._largest_delta_within, self._deltas[0], self.control.objective, POWERS_OF_TWO[-1])
+
+        return rule
+
+    @cached_property
+    def bits(self) -> Callable[[float], float]:
+        """A function from delta to the bits that an average puts on the link, with the indices and the download."""
+
+        @cache
+        def bits(delta: float) -> float:
+            time_line = self._plain_costs.time_line(self.mean_link, Choice({DELTA: delta, DELAY: 0}))
+            return float(sum(time_line.costs.bits(task.load) for task in time_line.tasks if task.load))
+
+        return bits
+
+    @property
+    def _plain_costs(self) -> TraceCosts:
+        assert isinstance(self.without_rule.costs, TraceCosts)
+        return self.without_rule.costs
+
+    @cached_property
+    def _deltas(self) -> list[float]:
+        """The values of delta among which the rule chooses, in rising order.  The last is 1."""
+        assert self.messages is not None
+        count = DELTAS_PER_OCTAVE * (len(POWERS_OF_TWO) - 1)
+        wanted = [2 ** (-index / DELTAS_PER_OCTAVE) for index in range(count + 1)]
+        return self.messages.nearest_deltas(self.task.problem.d, wanted)[::-1]
+
+    def _largest_delta_within(self, bits: float) -> float:
+        """Return the largest delta whose message fits into these bits; 0 if none does."""
+        room = bits * (1 + ROUNDING)
+        if self.bits(1.0) <= room:  # a whole vector has no indices, so it may fit where a large delta does not
+            return 1.0
+        fitting = bisect.bisect_right(self._deltas, room, hi=len(self._deltas) - 1, key=self.bits)
+        return self._deltas[fitting - 1] if fitting else 0.0
+
+
+class AdaptiveDeco(StaticDeco):
+    """Delay and compression by DeCo's rule, applied during the run to the link that it has measured.
+
+    ``complete`` still gives the rule's choice for the means.  That only tells the search where to begin.
+    """
+
+    @cached_property
+    def courses(self) -> Callable[[int], list[Course]]:
+        """A function from the batches of a gradient to the course of tau and delta from each start in the trace."""
+
+        @cache
+        def courses(batches: int) -> list[Course]:
+            rule, trace = self.rule(batches), self.recording.scaled_to(self.mean_link)
+            return [
+                Course(rule.policy(self.control.every), trace, rule.compute, self.bits, start)
+                for start in self.recording.starts
+            ]
+
+        return courses
+
+    def delays_and_deltas(self, batches: int, steps: int) -> tuple[np.ndarray, np.ndarray]:
+        """Return tau and delta in each of the first steps, as two arrays (starts, steps)."""
+        courses = self.courses(batches)
+        for course in courses:
+            course.follow(steps)
+        delays = np.array([course.tau[:steps] for course in courses])
+        deltas = np.array([course.delta[:steps] for course in courses])
+        return delays, deltas
+
+    @cached_property
+    def runner(self) -> Runner:
+        usual = self.without_rule.runner
+        parts = {member.name: getattr(usual, member.name) for member in fields(usual)}
+        return _AdaptiveRunner(**parts | {"cores": 1}, experiment=self)
+
+    @cached_property
+    def costs(self) -> TraceCosts:
+        return _AdaptiveCosts(self)
+
+
+class _AdaptiveCosts(TraceCosts):
+    """Reads the seconds and the bits from the courses, which have timed their steps on the trace."""
+
+    def __init__(self, experiment: AdaptiveDeco) -> None:
+        super().__init__(experiment.method_as_run, experiment._network, experiment.complete, 1, experiment.recording)
+        self._experiment = experiment
+
+    def _steps_to_simulate(self, choice: Choice, steps: float) -> int:
+        """Return how many steps to simulate.  A course goes on where it has stopped, so nothing is rounded up."""
+        return min(max(math.ceil(steps), 1), self.max_simulated_steps(choice))
+
+    def _simulate_each_start(self, link: Link, choice: Choice, steps: int) -> Iterator[np.ndarray]:
+        for course in self._experiment.courses(batches_of(choice)):
+            course.follow(steps)
+            yield np.append(0.0, course.done[:steps])
+
+    def bits(self, choice: Choice, steps: np.ndarray) -> Bits:
+        """Return the bits after each of these numbers of steps, as a mean over the starts."""
+        _, deltas = self._experiment.delays_and_deltas(batches_of(choice), int(steps.max()))
+        costs = self._experiment.without_rule.costs
+        distinct, indices = np.unique(deltas, return_inverse=True)
+        bits_by_delta = np.array([costs.bits_per_step(Choice({DELTA: delta, DELAY: 0})) for delta in distinct])
+        bits_by_step = sum(bits_by_delta[row] for row in indices.reshape(deltas.shape)) / len(deltas)
+        totals = np.vstack([np.zeros(2), bits_by_step]).cumsum(axis=0)
+        up, down = totals[steps.astype(int)].T
+        return Bits(up, down)
+
+
+@dataclass(frozen=True)
+class _AdaptiveRunner(Runner):
+    """Runs along the courses.  It uses NumPy, since compiled code cannot change its compressor."""
+
+    experiment: AdaptiveDeco = field(kw_only=True)
+
+    def is_random(self, task: Task, settings: Settings) -> bool:
+        """Return True, since the seeds differ at least in their start in the trace."""
+        return True
+
+    def _key_of_run(self, task: Task, run: Run) -> list[object]:
+        experiment = self.experiment
+        network = [repr(experiment.recording), list(experiment.mean_link), repr(experiment.plan.network)]
+        return [*super()._key_of_run(task, run), list(experiment.control), *network]
+
+    def _run_seeds(self, task: Task, run: Run, trials: Sequence[int]) -> Record:
+        """Simulate these seeds, each with the delays and the deltas of its course."""
+        batches = batches_of(run.settings)
+        every_course = self.experiment.courses(batches)
+        courses = [every_course[trial % len(every_course)] for trial in trials]
+        delays = [course.delays(run.steps) for course in courses]
+
+        problem = task.problem_at(batches)
+        compressor_at = cache(lambda delta: self.compressor(task, {DELTA: delta}))
+        plan = make_plan(
+            self.method,
+            problem,
+            {"gamma": run.gammas, DELAY: int(np.max(delays))},
+            run.steps,
+            compressor=compressor_at(1.0),
+            x0=task.start if task.is_nudged else None,
+            measures=[self.measure],
+            every=run.every,
+            sampled=self.experiment.plan.sampled,
+            until=run.until,
+        )
+
+        # The engine takes the delay of each message in advance, while the compressor is replaced before every step.
+        xp = Float32(np) if getattr(problem, "usual_dtype", "") == "float32" else np
+        runs = [
+            arrays.Run(replace(plan, delays=own_delays), (run.seed, trial), xp, world_for)
+            for trial, own_delays in zip(trials, delays, strict=True)
+        ]
+        pauses = [run.steps] if run.until is None else Stop(plan).pauses(runs)
+        last = run.steps
+        for last in pauses:
+            for simulation, course in zip(runs, courses, strict=True):
+                simulation.pause_at(last, partial(_set_compressor, simulation, course, compressor_at))
+
+        steps = plan.records[plan.records <= last]
+        errors = np.array([simulation.out.values[: len(steps), 0] for simulation in runs])
+        return Record(steps, errors, drifts=False)
+
+
+def _set_compressor(
+    run: arrays.Run, course: Course, compressor_at: Callable[[float], Compressor | None], step: int
+) -> None:
+    """Give the run the compressor with the delta that its course has at this step."""
+    if step < run.plan.steps:
+        run.world.compressor = compressor_at(course.delta[step])
+
+
+class BestInHindsight(Experiment):
+    """The best static delay and compression, tuned by runs on the trace.
+
+    DeCo's rule is not bound to powers of 2, so this rival gets values between them too.
+    """
+
+    def __reduce__(self) -> tuple[type[Experiment], tuple[object, ...]]:
+        return type(self), _field_values(self)
+
+    def search_space(self, link: Link) -> SearchSpace:
+        usual = super().search_space(link)
+        return _TwoLevelSpace(tuple(map(self._add_finer_values, usual.settings)), usual.costs, link, usual=usual.values)
+
+    def _add_finer_values(self, setting: Setting) -> Setting:
+        """Add a value between each two neighbouring delays, and between each two neighbouring deltas."""
+        assert self.messages is not None
+        if setting.name == DELAY:
+            delays = [int(FINER_FACTOR * tau) for tau in setting.values[:-1]]
+            return setting._replace(values=tuple(sorted({*setting.values, *delays})))
+        if setting.name == DELTA:
+            between = self.messages.nearest_deltas(
+                self.task.problem.d, [FINER_FACTOR * delta for delta in setting.values[1:]]
+            )
+            return setting._replace(values=tuple(sorted({*setting.values, *between}, reverse=True)))
+        return setting
+
+
+@dataclass(frozen=True)
+class _TwoLevelSpace(SearchSpace):
+    """A finer grid.  A search descends on the ``usual`` values first, since a short move may gain too little."""
+
+    usual: Mapping[str, Sequence[float]] = field(default_factory=dict)
+
+    def descend(self, steps_of: Steps, known: Known, starts: Iterable[Choice] = ()) -> Choice:
+        starts = list(starts)
+        settings = [setting._replace(values=self._usual_values(setting)) for setting in self.settings]
+        coarse = SearchSpace(tuple(settings), self.costs, self.link, self.reach).descend(steps_of, known, starts)
+        return SearchSpace(self.settings, self.costs, self.link).descend(steps_of, known, [coarse, *starts])
+
+    def _usual_values(self, setting: Setting) -> tuple[float, ...]:
+        return tuple(value for value in setting.values if value in self.usual[setting.name]) or setting.values

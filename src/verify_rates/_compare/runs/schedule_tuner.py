@@ -1,0 +1,215 @@
+"""Tune a linear schedule: find the shortest one that ends at the accuracy, and its peak step size gamma.
+
+The schedule raises the step size to gamma and then lowers it to 0.  Such a run is accurate only at its end, so it is
+never cut short.  The whole schedule is stretched until a shorter and a longer one lie on both sides of the accuracy.
+The steps are interpolated between these two, in the logarithm of the length.
+
+The functions mirror those of ``step_size_search.py``.  ``search_step_size`` doubles or halves the length, and tunes gamma at each
+with few seeds.  ``confirm_step_size`` refines gamma, and measures the steps with fresh seeds, which had no part in the
+search.
+
+Each returns a ``Tuned``: the step size, the steps to the accuracy eps, and how the search has ended.  ``settings`` are
+the other values, such as H and delta, which stay fixed here.
+"""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+
+import numpy as np
+
+from verify_rates._compare.question.settings import Choice, Settings
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.curves import resample_seeds, round_up_to_rounds
+from verify_rates._compare.runs.runner import DECIMALS, FRESH_SEED_OFFSET, MAX_STEPS, Convergence, Run, Runner
+from verify_rates._compare.runs.step_size_search import LUCKY, MAX_HALVINGS, PATIENCE, STALLED, Ending, Start, Tuned
+from verify_rates._support.line_search import climbed
+from verify_rates.theory._quadratic.prediction.curve import DIVERGED
+
+RECORDS = 16  # errors that a run with fresh seeds records
+LENGTH_RATIO = 1.5  # ratio of the two lengths that fresh seeds measure
+HOPELESS = 20_000  # steps after which an error that has stopped falling is given up
+# An estimate may lie outside the two lengths by this multiple of their logarithmic distance.
+MAX_EXTRAPOLATION = 1
+TINY = 1e-300  # stands for an error of 0 under a logarithm
+
+
+@dataclass(frozen=True)
+class Schedules:
+    """The runs of one choice of settings, for all lengths and peak step sizes."""
+
+    runner: Runner
+    task: Task
+    settings: Settings
+
+    def round_up(self, steps: float) -> int:
+        """Round the steps up to whole rounds."""
+        return int(round_up_to_rounds(steps, self.runner.steps_per_round(self.settings)))
+
+    def shorten(self, steps: int, factor: float) -> int:
+        """Divide the steps by the factor, and round down to whole rounds.  Less than one round gives 0."""
+        period = self.runner.steps_per_round(self.settings)
+        return int(steps / factor) // period * period
+
+    def plan_run(self, gamma: float, steps: int, fresh: bool) -> Run:
+        """Choose the records and the seeds.  The search needs only the last error, unless workers can drift apart."""
+        runner = self.runner
+        every = self.round_up(steps / RECORDS) if fresh or "topology" in runner.options else steps
+        seeds = runner.count_seeds(self.task, self.settings, steps=1, fresh=fresh)  # as many for every length
+        seed = runner.seed + FRESH_SEED_OFFSET if fresh else runner.seed
+        return Run(Choice(self.settings), gamma, steps, every, seeds, seed, schedule=runner.schedule)
+
+    def final_errors(self, gamma: float, steps: int, fresh: bool) -> np.ndarray:
+        """Return the last error of each seed; inf where it diverges.  After 0 steps it is the first error."""
+        record = self.runner.record(self.task, self.plan_run(gamma, max(steps, 1), fresh))
+        last = record.values[:, -1 if steps else 0]
+        scale = abs(record.values[0, 0])
+        if self.task.is_training:  # the first loss may be 0, which would leave no room
+            scale = max(scale, 1)
+        is_bounded = np.abs(last) < DIVERGED * scale
+        return np.where(is_bounded & (not record.drifts), last, np.inf)
+
+    def mean_final_error(self, gamma: float, steps: int, fresh: bool = False) -> float:
+        return float(self.final_errors(gamma, steps, fresh).mean())
+
+    def tune_gamma(self, gamma: float, steps: int, stride: float = 1) -> float:
+        """Hill-climb in log2(gamma) to the least final error.  A negative stride tries shorter step sizes first."""
+        first = self.runner.first_error(self.task)
+
+        def error_at(log_gamma: float) -> float:
+            return self.mean_final_error(2**log_gamma, steps)
+
+        log_gamma = round(math.log2(gamma) / stride) * stride
+        ends = log_gamma - MAX_HALVINGS, log_gamma + MAX_HALVINGS
+        while error_at(log_gamma) > first and log_gamma > ends[0]:  # come down to where the error falls at all
+            log_gamma -= 1
+        return 2 ** climbed(lambda candidate, other: error_at(candidate) < error_at(other), log_gamma, [stride], ends)
+
+    def interpolate_length(self, lengths: tuple[int, int], errors: tuple[float, float], eps: float) -> float:
+        """Estimate the length at which the error is eps, from the final errors at a short and a long one.
+
+        A loss is taken to be linear in the logarithm of the length, and any other error to follow a power law.
+        """
+        short, long = lengths
+        heights = np.array([*errors, eps])
+        before, after, wanted = heights if self.task.is_training else np.log(np.maximum(heights, TINY))
+        can_interpolate = short and math.inf > before > after
+        if not can_interpolate:
+            return long if errors[1] <= eps else self.round_up(LENGTH_RATIO * long)
+        fraction = np.clip((before - wanted) / (before - after), -MAX_EXTRAPOLATION, 1 + MAX_EXTRAPOLATION)
+        return self.round_up(round(short * (long / short) ** fraction, DECIMALS))
+
+    def report_miss(self, gamma: float, steps: int, ending: Ending, fresh: bool = False) -> Tuned:
+        """Return the result of a search whose last schedule has missed the accuracy."""
+        level = self.relative_error(self.mean_final_error(gamma, steps, fresh))
+        convergence = Convergence(
+            math.inf, level, diverged=ending is Ending.DIVERGES, draws=[], run=self.plan_run(gamma, steps, fresh)
+        )
+        return Tuned(gamma, convergence, steps, ending)
+
+    def relative_error(self, error: float) -> float:
+        """Return the error as a fraction of the first one."""
+        offset = self.runner.error_offset(self.task)
+        return (error - offset) / (self.runner.first_error(self.task) - offset)
+
+
+def search_step_size(
+    runner: Runner, task: Task, settings: Settings, eps: float, start: Start, max_steps: float
+) -> Tuned:
+    """Find the shortest schedule that reaches eps, with the step size tuned at each length, up to ``max_steps``."""
+    runs = Schedules(runner, task, settings)
+    longest = runs.round_up(min(max_steps, MAX_STEPS))
+    short, long = 0, min(longest, runs.round_up(start.steps))
+    gamma_by_length = {0: start.gamma, long: runs.tune_gamma(start.gamma, long)}
+
+    # Double the length until the schedule reaches eps.
+    while (error := runs.mean_final_error(gamma_by_length[long], long)) > eps:
+        if math.isinf(error):
+            return runs.report_miss(gamma_by_length[long], long, Ending.DIVERGES)
+        if long >= longest:
+            return runs.report_miss(gamma_by_length[long], long, Ending.CUT)
+        # Give up a long schedule if doubling it has hardly lowered the error.
+        if long >= HOPELESS:
+            earlier_error = runs.mean_final_error(gamma_by_length[short], short)
+            if runs.relative_error(error) > STALLED * runs.relative_error(earlier_error):
+                return runs.report_miss(gamma_by_length[long], long, Ending.STALLS)
+        short, long = long, min(2 * long, longest)
+        gamma_by_length[long] = runs.tune_gamma(gamma_by_length[short], long, stride=-1)
+
+    # If the first guess has reached it, halve the length until one fails.
+    while not short and (half := runs.shorten(long, 2)):
+        gamma_by_length[half] = runs.tune_gamma(gamma_by_length[long], half)
+        if runs.mean_final_error(gamma_by_length[half], half) > eps:
+            short = half
+        else:
+            long = half
+
+    errors = runs.mean_final_error(gamma_by_length[short], short), runs.mean_final_error(gamma_by_length[long], long)
+    steps = runs.interpolate_length((short, long), errors, eps)
+    convergence = Convergence(
+        steps,
+        runs.relative_error(errors[1]),
+        diverged=False,
+        draws=[],
+        run=runs.plan_run(gamma_by_length[long], long, fresh=False),
+    )
+    return Tuned(gamma_by_length[long], convergence, long, Ending.REACHED)
+
+
+def confirm_step_size(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
+    """Refine the step size of a search to a factor of sqrt(2), and measure it with fresh seeds."""
+    if found.ending is not Ending.REACHED:
+        return found
+    runs = Schedules(runner, task, settings)
+    gamma = runs.tune_gamma(found.gamma, int(found.horizon), stride=0.5)
+    return measure_at_or_below(runner, task, settings, eps, gamma, found.convergence.steps)
+
+
+def measure_at_or_below(
+    runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
+) -> Tuned:
+    """Run fresh seeds at this step size, and at a shorter one if the ``expected`` steps turn out to be luck."""
+    first = measure_step_size(runner, task, settings, eps, gamma, expected)
+    if first.convergence.steps <= LUCKY * expected:  # about as fast as in the search
+        return first
+    careful = measure_step_size(runner, task, settings, eps, gamma / math.sqrt(2), expected)
+    return min(first, careful, key=lambda tuned: tuned.convergence.steps)
+
+
+def expected_steps_for(length: float) -> float:
+    """Return the expected steps for which :func:`measure_step_size` begins with a schedule of this length."""
+    return (length - 1 / 2) / math.sqrt(LENGTH_RATIO)  # the half keeps a rounding error from adding a round
+
+
+def measure_step_size(
+    runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
+) -> Tuned:
+    """Find the length that fresh seeds need at this step size.  They are given up long after the ``expected`` steps."""
+    runs = Schedules(runner, task, settings)
+
+    # Begin with two lengths around the expected one, and shift them until eps lies between their errors.
+    long = runs.round_up(expected * math.sqrt(LENGTH_RATIO))
+    short = runs.shorten(long, LENGTH_RATIO)
+    while runs.mean_final_error(gamma, long, fresh=True) > eps:
+        if long > PATIENCE * expected or math.isinf(runs.mean_final_error(gamma, long, fresh=True)):
+            return runs.report_miss(gamma, long, Ending.CUT, fresh=True)
+        short, long = long, runs.round_up(LENGTH_RATIO * long)
+    while short and runs.mean_final_error(gamma, short, fresh=True) <= eps:
+        short, long = runs.shorten(short, LENGTH_RATIO), short
+
+    before, after = (runs.final_errors(gamma, length, fresh=True) for length in (short, long))
+
+    def steps_of_seeds(seeds: np.ndarray | slice) -> float:
+        return runs.interpolate_length((short, long), (before[seeds].mean(), after[seeds].mean()), eps)
+
+    # A bootstrap over the seeds, for the interval of the steps.
+    draws = [steps_of_seeds(seeds) for seeds in resample_seeds(len(after))]
+    convergence = Convergence(
+        steps_of_seeds(slice(None)),
+        runs.relative_error(after.mean()),
+        diverged=False,
+        draws=draws,
+        run=runs.plan_run(gamma, long, fresh=True),
+    )
+    return Tuned(gamma, convergence, long, Ending.REACHED)

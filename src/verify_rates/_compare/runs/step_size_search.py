@@ -1,0 +1,269 @@
+"""Tune the constant step size at which runs reach an accuracy soonest.
+
+``search_step_size`` hill-climbs in log2(gamma), with runs of one length, the horizon.  If two runs both miss the
+accuracy, the one with the lower final error is better.  If the best one misses it too, the horizon grows fourfold,
+until the runs get there or an ``Ending`` says why they do not.
+
+The search has few seeds, and favours lucky runs.  So ``confirm_step_size`` measures its result with fresh seeds, and
+tries shorter step sizes if these need clearly more steps.  No theorem is read, so a wrong one cannot mislead the
+search.
+
+``runner`` simulates the method on the problem ``task``.  The ``settings``, such as H and delta, stay fixed here.  A
+run's ``Convergence`` has its steps to the accuracy eps, and its final error as a fraction of the first.
+"""
+
+from __future__ import annotations
+
+import math
+from enum import StrEnum
+from typing import NamedTuple
+
+from verify_rates._compare.question.settings import Settings
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.runner import LONG_RUN, MAX_STEPS, Convergence, Runner
+from verify_rates._support.line_search import climbed
+
+FIRST_HORIZON_IN_LAGS = 100  # a lag is the steps until a gradient has reached every worker
+MAX_FIRST_HORIZON = 3200  # steps, unless a gradient is under way for longer
+HORIZON_GROWTH = 4  # factor between two horizons
+BETTER = 0.97  # a step size is better if it has less than this fraction of the steps, or of the error
+MAX_HALVINGS = 24  # of the step size, in either direction
+PLATEAU_HALVINGS = (2, 4, 6, 8)  # halvings of the step size, which are tried before runs are given up
+PLATEAU = 1.5  # a shorter step with this many times the error is too short, so no shorter one is tried
+STALLED = 0.8  # longer runs have not helped if they keep this fraction of the error
+SETTLED = 10  # times the steps of exact gradient descent; after them, slowness no longer explains an error
+# The steps before stalled runs are given up, with and without strong convexity.
+MIN_STEPS_TO_STALL = {True: 80_000, False: 20_000}
+UNMOVED = 0.5  # a run above this fraction of its first error says nothing about the best step size
+SHORT_RUN = 500  # steps; a longer run is too noisy and too costly for the fine strides
+FINE_STRIDES = (1 / 4, 1 / 8)  # in log2(gamma)
+STABILITY_HALVINGS = (0, 1 / 8, 1 / 4, 1 / 2, 1, 2, 4)  # of a step size that diverges late; each is twice the last
+LUCKY = 1.25  # if fresh seeds need this many times the steps of the search, shorter step sizes are measured too
+FALLBACK_FACTORS = (2, 4, 8, 16)  # if none of these converges, the step size shrinks and the run grows by each
+PATIENCE = 3  # times the expected steps that fresh seeds get
+
+
+class Ending(StrEnum):
+    """How a search has ended.  Only divergence and a floor mean that the accuracy is never reached."""
+
+    REACHED = "reached"
+    CUT = "cut"  # the run has used up its steps
+    STALLS = "stalls"  # longer runs have not helped, but the error may still fall much later
+    FLOOR = "floor"  # neither other step sizes nor longer runs lower the error
+    DIVERGES = "diverges"
+
+
+class Start(NamedTuple):
+    """Where a search begins.  ``is_close``: the step size is probably within a factor of 2 of the best."""
+
+    gamma: float
+    steps: float
+    is_close: bool
+
+
+class Tuned(NamedTuple):
+    """The best step size and its run, which was given ``horizon`` steps."""
+
+    gamma: float
+    convergence: Convergence
+    horizon: float
+    ending: Ending
+
+
+def guess_start(runner: Runner, task: Task, settings: Settings) -> Start:
+    """Guess a step size and a length without a prediction.  Long steps fail quickly, so the guess is rather long."""
+    lag = runner.lag(settings)
+    # The natural step size moves as far as gradient descent does at 1/L.  A delay of tau rounds divides it by 1 + tau.
+    gamma = runner.natural_step_size(task, settings) * runner.steps_per_round(settings) / lag
+    steps = min(FIRST_HORIZON_IN_LAGS * lag, max(MAX_FIRST_HORIZON, 2 * lag))
+    return Start(gamma, steps, is_close=False)
+
+
+def search_step_size(
+    runner: Runner, task: Task, settings: Settings, eps: float, start: Start, max_steps: float
+) -> Tuned:
+    """Find the best step size to a factor of sqrt(2), among runs of at most ``max_steps`` steps."""
+    max_steps = min(max_steps, MAX_STEPS)
+    gamma = start.gamma
+    horizon = min(max_steps, 2 * start.steps)
+    final_errors: list[float] = []  # the best one at each horizon so far
+    while True:
+        climb = _StepSizeClimb(runner, task, settings, eps, gamma, horizon)
+        best_gamma, run = climb.best(is_close=start.is_close and not final_errors)
+        if math.isinf(run.steps) and _has_stalled([*final_errors, run.relative_error]):
+            best_gamma, run = climb.search_below_plateau(best_gamma)
+        final_errors.append(run.relative_error)
+
+        if run.diverged:
+            return Tuned(best_gamma, run, horizon, Ending.DIVERGES)
+        if run.steps < math.inf:
+            return Tuned(best_gamma, run, horizon, Ending.REACHED)
+
+        has_stalled = _has_stalled(final_errors)
+        if has_stalled and task.convex and _has_settled(runner, task, settings, eps, best_gamma, horizon):
+            return Tuned(best_gamma, run, horizon, Ending.FLOOR)
+        is_hopeless = _gains_nothing(final_errors) if task.convex else has_stalled
+        if is_hopeless and horizon >= MIN_STEPS_TO_STALL[task.convex]:
+            return Tuned(best_gamma, run, horizon, Ending.STALLS)
+        if horizon >= max_steps:
+            return Tuned(best_gamma, run, horizon, Ending.CUT)
+
+        gamma = best_gamma if run.relative_error < UNMOVED else start.gamma
+        horizon = min(max_steps, HORIZON_GROWTH * horizon)
+
+
+def confirm_step_size(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
+    """Refine the step size of a search, shorten it if it is unstable, and measure it with fresh seeds."""
+    has_converged = found.ending is Ending.REACHED
+    if has_converged and (found.convergence.steps <= SHORT_RUN or not runner.is_random(task, settings)):
+        found = _refine_step_size(runner, task, settings, eps, found)
+
+    divisor = 1.0 if found.convergence.diverged else 2 ** _halvings_to_stable(runner, task, settings, eps, found)
+    gamma = found.gamma / divisor
+    if not has_converged:
+        return found._replace(gamma=gamma)
+    return measure_at_or_below(runner, task, settings, eps, gamma, expected=divisor * found.convergence.steps)
+
+
+def measure_step_size(
+    runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
+) -> Tuned:
+    """Run fresh seeds at this step size.  They are given up long after the ``expected`` steps."""
+    horizon = min(PATIENCE * expected, MAX_STEPS)
+    convergence = runner.run_to_accuracy(task, settings, gamma, eps, horizon, fresh=True)
+    return Tuned(gamma, convergence, horizon, Ending.REACHED if convergence.steps < math.inf else Ending.CUT)
+
+
+def measure_at_or_below(
+    runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
+) -> Tuned:
+    """Run fresh seeds at this step size, and at shorter ones if the ``expected`` steps turn out to be luck."""
+    runs = []
+    for half_octaves in range(4):
+        runs.append(measure_step_size(runner, task, settings, eps, gamma * 2 ** (-half_octaves / 2), expected))
+        fewest = min(run.convergence.steps for run in runs)
+        is_confirmed = fewest <= LUCKY * expected
+        has_become_slower = runs[-1].convergence.steps > fewest
+        if is_confirmed or has_become_slower:
+            break
+
+    best = min(runs, key=lambda run: (run.convergence.steps, run.convergence.relative_error))
+    for factor in FALLBACK_FACTORS:
+        if best.ending is Ending.REACHED or best.horizon >= MAX_STEPS:
+            return best
+        best = measure_step_size(runner, task, settings, eps, gamma / factor, factor * expected)
+    return best._replace(ending=Ending.DIVERGES) if best.convergence.diverged else best
+
+
+def _refine_step_size(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
+    """Climb on with the fine strides, within a factor of 2 of the step size.
+
+    With little noise, the best step size lies just below those that diverge.  A coarse grid would miss it.
+    """
+    climb = _StepSizeClimb(runner, task, settings, eps, found.gamma, found.horizon)
+    climb.runs[0] = found.convergence
+    log_factor = climbed(climb.is_better, 0, FINE_STRIDES, ends=(-1, 1))
+    return found._replace(gamma=found.gamma * 2**log_factor, convergence=climb.runs[log_factor])
+
+
+def _halvings_to_stable(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> float:
+    """Return how many halvings the longest stable step size lies below the one found; 0 if none is near.
+
+    A search has short runs, and these may reach the accuracy before they diverge.
+    """
+
+    def is_stable(halvings: float) -> bool:
+        factor = 2**halvings
+        return not runner.diverges_later(task, settings, found.gamma / factor, eps, factor * found.convergence.steps)
+
+    stable = next(filter(is_stable, STABILITY_HALVINGS), 0.0)
+    unstable = stable / 2  # the entry before it, which has failed
+    while stable - unstable > min(FINE_STRIDES):
+        middle = (stable + unstable) / 2
+        if is_stable(middle):
+            stable = middle
+        else:
+            unstable = middle
+    return stable
+
+
+def _has_stalled(final_errors: list[float]) -> bool:
+    """Return whether the last horizon has gained nothing, or the last two have gained little."""
+    return _gains_nothing(final_errors) or (len(final_errors) > 2 and final_errors[-1] > STALLED * final_errors[-3])
+
+
+def _gains_nothing(final_errors: list[float]) -> bool:
+    """Return whether the error has fallen from its start, but the last horizon has not lowered it further."""
+    return len(final_errors) > 1 and BETTER * final_errors[-2] < final_errors[-1] < UNMOVED
+
+
+def _has_settled(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, horizon: float) -> bool:
+    """Return whether gradient descent with an equally long step would have converged long before the horizon."""
+    as_gradient_step = gamma / runner.natural_step_size(task, settings) / task.values.get("L", 1.0)
+    return horizon >= SETTLED * task.gradient_descent_steps(as_gradient_step, eps)
+
+
+class _StepSizeClimb:
+    """A local search over the step sizes ``gamma * 2**log_factor``, with runs of one length."""
+
+    def __init__(
+        self, runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, horizon: float
+    ) -> None:
+        self.runner = runner
+        self.task = task
+        self.settings = settings
+        self.eps = eps
+        self.gamma = gamma
+        self.horizon = horizon
+        self.runs: dict[float, Convergence] = {}
+
+    def search_below_plateau(self, gamma: float) -> tuple[float, Convergence]:
+        """Try much shorter step sizes than gamma, and climb from the first that is clearly better.
+
+        A clipped step does not diverge if it is far too long.  Its error is then alike over many step sizes, which
+        would pass for a floor.
+        """
+        start = round(2 * math.log2(gamma / self.gamma)) / 2  # the climb has moved in halves
+        known = self._run(start)
+        for halvings in PLATEAU_HALVINGS:
+            log_factor = start - halvings
+            run = self._run(log_factor)
+            if run.steps < math.inf or run.relative_error < STALLED * known.relative_error:
+                return self.best(is_close=False, log_factor=log_factor)
+            has_risen = run.relative_error > 1  # so this step is unstable, although a longer one is not
+            if run.relative_error > PLATEAU * known.relative_error and not has_risen:
+                break
+        return gamma, known
+
+    def best(self, is_close: bool, log_factor: float = 0.0) -> tuple[float, Convergence]:
+        """Return the best step size and its run.  The climb moves by factors of 2, and then of sqrt(2)."""
+        while self._run(log_factor).diverged and log_factor > -MAX_HALVINGS:
+            log_factor -= 1
+        ends = (-MAX_HALVINGS, MAX_HALVINGS)
+        is_worth_refining = True
+        if not is_close:
+            log_factor = climbed(self.is_better, log_factor, [1], ends)
+            is_worth_refining = self.horizon <= LONG_RUN or self._run(log_factor).steps < math.inf
+        if is_worth_refining:  # long runs that fail are not
+            log_factor = climbed(self.is_better, log_factor, [0.5], ends)
+        return self.gamma * 2**log_factor, self._run(log_factor)
+
+    def is_better(self, log_factor: float, other: float) -> bool:
+        """Return whether the first step size is clearly faster, or has a clearly lower error if neither converges."""
+        known = self._run(other)
+        if known.steps <= self.runner.steps_per_round(self.settings):  # no run is shorter
+            return False
+        run = self._run(log_factor)
+        if min(run.steps, known.steps) < math.inf:
+            return run.crossing < BETTER * known.crossing  # the steps before they are rounded up to whole rounds
+        return run.relative_error < BETTER * known.relative_error
+
+    def _run(self, log_factor: float) -> Convergence:
+        """Return the run at this step size.  It is given up once it is slower than the best one so far."""
+        if log_factor not in self.runs:
+            horizon = min([self.horizon, *(run.steps for run in self.runs.values())])
+            gamma = self.gamma * 2**log_factor
+            self.runs[log_factor] = self.runner.run_to_accuracy(
+                self.task, self.settings, gamma, self.eps, horizon, fresh=False
+            )
+        return self.runs[log_factor]

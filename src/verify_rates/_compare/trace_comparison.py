@@ -1,0 +1,247 @@
+"""Compare methods along a recorded bandwidth trace.
+
+``check_trace_options`` refuses what has no meaning on a trace, and ``compute_studies_on_trace`` computes the results.
+DeCo's rule depends on the network, so a method that follows it becomes one experiment for each network, and their
+points are joined again.  The best static choice in hindsight takes over the rule's own static choice, where that is
+faster than what its search has found.
+
+That rule picks the delay tau and the compression ratio delta from the bandwidth and the latency, and a method that
+follows it has a ``control``.  An ``Experiment`` is one method on one problem.  Its result is a ``Study`` for each range
+of networks (``Axis``), with a ``Point`` for each network, whose ``tuned`` is the measured seconds.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
+
+from verify_rates._compare.answer.result import Point, Study
+from verify_rates._compare.number_formats import format_number, format_range
+from verify_rates._compare.question.axes import Axis, Link
+from verify_rates._compare.question.deco_options import ADAPTIVE, BASE_METHOD
+from verify_rates._compare.question.entries import DELAY, Entry
+from verify_rates._compare.question.messages import choose_compressor
+from verify_rates._compare.question.plan import Plan
+from verify_rates._compare.question.settings import BATCHES, DELTA, Choice
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.deco_controller import AdaptiveDeco, BestInHindsight, StaticDeco, convert_to
+from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.trace_costs import TraceCosts
+from verify_rates._compare.work import compute_studies
+from verify_rates._support.lists import join_with_and
+from verify_rates.errors import UsageError
+from verify_rates.theory._timeline.encoding import in_buckets
+
+# The fields of a point that belong to the prediction on the quadratic model, with their values if there is none.
+NO_PREDICTION = {
+    "predicted": math.nan,
+    "predicted_settings": {},
+    "predicted_gamma": math.nan,
+    "predicted_batches": 1,
+    "at_prediction": math.nan,
+    "prediction_failed": False,
+}
+
+
+def check_trace_options(entries: Sequence[Entry], tasks: Sequence[Task], plan: Plan) -> None:
+    """Refuse a method that needs a trace and has none, and all that a trace cannot time."""
+    following_deco = [entry for entry in entries if entry.control]
+    if plan.recording is None:
+        if following_deco:
+            raise UsageError(
+                f"{following_deco[0].label} chooses by a recorded bandwidth; give a trace, or compare {BASE_METHOD}."
+            )
+        return
+    if plan.bandwidths:
+        raise UsageError("all links follow the trace alike; leave relative_bandwidth or the trace out.")
+    if plan.random_times:
+        raise UsageError("random compute times are not followed on a trace; give a fixed time, or leave the trace out.")
+    for entry in entries:
+        if entry.is_asynchronous:
+            raise UsageError(
+                f"the workers of {entry.label} do not wait, and that is not timed on a trace; leave it out."
+            )
+    for entry in following_deco:
+        _require_deco_assumptions(entry, tasks[0], plan)
+
+
+def _require_deco_assumptions(entry: Entry, task: Task, plan: Plan) -> None:
+    """Refuse what DeCo's rule does not model.  It knows one transfer and latency a step, and chooses delta itself."""
+    network, messages = plan.network, choose_compressor(entry, task.problem)
+    unmodelled = {
+        "a collective": network["collective"],
+        "a blocking link": network["link"] != "fifo",
+        "buckets": isinstance(network["encode"], str) and in_buckets(network["encode"], 1),
+    }
+    if named := [name for name, is_given in unmodelled.items() if is_given]:
+        raise UsageError(f"DeCo's rule is for one transfer a step, and not for {named[0]}; leave one of them out.")
+    if not (messages and messages.is_tuned) or any(link.delta is not None for link in plan.links):
+        raise UsageError(f"{entry.label} chooses the share itself; leave delta out, and name topk or randk without k.")
+    if plan.predict_only and entry.adapts:
+        raise UsageError(f"{ADAPTIVE} changes its delay and its share, which has no prediction; it needs runs.")
+
+
+def compute_studies_on_trace(
+    experiments: Sequence[Experiment], jobs: int, scheduler: str | None, wants_bounds: bool
+) -> list[list[Study]]:
+    """Return for each experiment one study for each axis."""
+    split = [_split_by_network(experiment) for experiment in experiments]
+    all_parts = [part for parts in split for part in parts]
+    finished = iter(compute_studies(all_parts, jobs, scheduler))
+    results = [
+        _join_parts(experiment, parts, [next(finished) for _ in parts])
+        for experiment, parts in zip(experiments, split, strict=True)
+    ]
+
+    # The search in hindsight is local, so it may have missed the choice of DeCo's rule.
+    for index, experiment in enumerate(experiments):
+        for other, other_studies in zip(experiments, results, strict=True):
+            if _is_rival_of(experiment, other):
+                results[index] = list(map(_take_faster_points, results[index], other_studies))
+
+    general = list(_describe_trace(experiments, wants_bounds))
+    return [
+        [
+            replace(study, remarks=[*general, *study.remarks, *_describe_approximations(experiment, study)])
+            for study in studies
+        ]
+        for experiment, studies in zip(experiments, results, strict=True)
+    ]
+
+
+def _join_parts(experiment: Experiment, parts: Sequence[Experiment], studies: Sequence[list[Study]]) -> list[Study]:
+    """Return the experiment's study for each axis, from the studies of its parts."""
+    by_link = {
+        part.mean_link: _insert_choices_of_rule(part, own_studies[0])
+        for part, own_studies in zip(parts, studies, strict=True)
+        if isinstance(part, StaticDeco)
+    }
+    if not by_link:  # it was not split
+        return studies[0]
+    return [_join_networks(by_link, axis) for axis in experiment.plan.axes]
+
+
+def _split_by_network(experiment: Experiment) -> list[Experiment]:
+    """Return one experiment for each network if the method follows DeCo's rule, and else a single one."""
+    entry, plan = experiment.entry, experiment.plan
+    if not entry.control:
+        return [convert_to(BestInHindsight, experiment) if entry.is_in_hindsight else experiment]
+    axes = {axis.link_at(value): replace(axis, values=[value]) for axis in plan.axes for value in axis.values}
+    kind = AdaptiveDeco if entry.adapts else StaticDeco
+    return [convert_to(kind, replace(experiment, plan=replace(plan, axes=(axis,)))) for axis in axes.values()]
+
+
+def _insert_choices_of_rule(experiment: StaticDeco, study: Study) -> Study:
+    """Return the study with the rule's delay and delta, in place of the placeholders of the search."""
+    study = replace(study, defaults={})
+    if isinstance(experiment, AdaptiveDeco):
+        return _insert_adaptive_choices(experiment, study)
+
+    (point,) = study.points
+    point = replace(point, tuned_settings=_static_choice(experiment, point.tuned_batches) if study.is_measured else {})
+    if point.predicted_settings:
+        point = replace(point, predicted_settings=_static_choice(experiment, point.predicted_batches))
+    objective = experiment.control.objective
+    remark = f"{study.title} minimises {objective} once, for the mean bandwidth and latency of the whole trace"
+    return replace(study, points=[point], remarks=[*study.remarks, remark])
+
+
+def _insert_adaptive_choices(experiment: AdaptiveDeco, study: Study) -> Study:
+    """Return the study with the means of the delay and of delta over its runs, and without a prediction."""
+    (point,) = study.points
+    means = {}
+    if math.isfinite(point.tuned):
+        delays, deltas = experiment.delays_and_deltas(point.tuned_batches, round(point.tuned_steps))
+        means = {f"mean_{DELTA}": float(deltas.mean()), f"mean_{DELAY}": float(delays.mean())}
+
+    control, title = experiment.control, study.title
+    remarks = [
+        f"{title} minimises {control.objective} once in {control.every} steps, for the link that its finished "
+        "transfers have shown; this is the paper's rule as we recall it",
+        f"Each seed of {title} has its own start, and its steps are those after which their mean error is accurate",
+    ]
+    return replace(
+        study,
+        points=[replace(point, tuned_settings=means, **NO_PREDICTION)],  # type: ignore[arg-type]
+        why_no_prediction=f"{title} has no prediction, since its delay and its share change",
+        predicted_line=[],
+        remarks=[*study.remarks, *remarks],
+    )
+
+
+def _static_choice(experiment: StaticDeco, batches: int) -> dict[str, float]:
+    """Return the delay and the delta that the rule picks for the means of the trace."""
+    settings = experiment.complete({BATCHES: batches})
+    return {DELTA: settings[DELTA], DELAY: settings[DELAY]}
+
+
+def _join_networks(by_link: Mapping[Link, Study], axis: Axis) -> Study:
+    """Join the studies of single networks into one along the axis."""
+    studies = [by_link[link] for link in axis.links]
+    points = [replace(study.points[0], value=value) for study, value in zip(studies, axis.values, strict=True)]
+    predicted = [(point.value, point.predicted) for point in points if not math.isnan(point.predicted)]
+    return replace(
+        studies[0],
+        points=points,
+        traces=[trace for study in studies for trace in study.traces],
+        predicted_line=predicted,
+        remarks=list(dict.fromkeys(remark for study in studies for remark in study.remarks)),
+        shortfall=next((study.shortfall for study in studies if study.shortfall), ""),
+    )
+
+
+def _is_rival_of(experiment: Experiment, other: Experiment) -> bool:
+    """Return whether the first is the choice in hindsight, and the other DeCo's static choice with the same steps."""
+    is_static = other.entry.control and not other.entry.adapts
+    is_alike = experiment.task is other.task and experiment.entry.compressor == other.entry.compressor
+    return bool(experiment.entry.is_in_hindsight and is_static and is_alike and not experiment.plan.predict_only)
+
+
+def _take_faster_points(study: Study, other: Study) -> Study:
+    """Return the study with the other's runs wherever they are faster.  It keeps its own prediction."""
+    points, traces = list(study.points), list(study.traces)
+    for index, (own, rival) in enumerate(zip(study.points, other.points, strict=True)):
+        if math.isfinite(rival.tuned) and not own.tuned <= rival.tuned:  # also if its own time is NaN
+            points[index] = replace(rival, **{name: getattr(own, name) for name in NO_PREDICTION})
+            traces[index] = other.traces[index]
+    has_all = all(math.isfinite(point.tuned) for point in points)
+    return replace(study, points=points, traces=traces, shortfall="" if has_all else study.shortfall)
+
+
+def _describe_trace(experiments: Sequence[Experiment], wants_bounds: bool) -> Iterator[str]:
+    """Yield the remarks that all methods share: what the trace rules out, and what was made of it."""
+    recording = experiments[0].plan.recording
+    assert recording is not None
+    adaptive = dict.fromkeys(experiment.entry.title for experiment in experiments if experiment.entry.adapts)
+    missing = []
+    if wants_bounds:
+        missing.append("a trace has no bounds, since ours are for a constant network")
+    if adaptive:
+        missing.append(f"the prediction leaves out {join_with_and(list(adaptive))}")
+    if missing:
+        yield f"Warning: {'; '.join(missing)}"
+    yield from recording.remarks()
+
+
+def _describe_approximations(experiment: Experiment, study: Study) -> Iterator[str]:
+    """Yield remarks where the method's steps were not all timed as they are."""
+    costs, name = experiment.costs, study.title
+    assert isinstance(costs, TraceCosts)
+    if "chance" in experiment.entry.operations or costs.network(experiment.plan.links[0]).draws_graphs:
+        yield f"On the trace, what {name} draws for all workers is timed as if it came at even intervals"
+    if experiment.entry.control:
+        return
+    limits = [costs.max_simulated_steps(_choice_of(point)) for point in study.points if _is_extrapolated(costs, point)]
+    if limits:
+        steps = format_range(limits, format_number)
+        yield f"Warning: {name} follows the trace for {steps} steps, and later ones take their mean time"
+
+
+def _choice_of(point: Point) -> Choice:
+    return Choice(point.tuned_settings)
+
+
+def _is_extrapolated(costs: TraceCosts, point: Point) -> bool:
+    """Return whether the run has more steps than were simulated on the trace."""
+    return math.isfinite(point.tuned) and point.tuned_steps > costs.max_simulated_steps(_choice_of(point))

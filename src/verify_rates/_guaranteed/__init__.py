@@ -1,3 +1,0 @@
-"""A run under its guarantee: the class that the run lies in, the rate of that class, and a claim at its constants."""
-
-_ASSUMPTIONS = {"History": "measured.measured_assumptions"}  # _support/views.py reads it

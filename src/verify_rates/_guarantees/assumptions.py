@@ -1,0 +1,221 @@
+"""The class of problems that a run is known to lie in, as arguments of :func:`verify_rates.rate`.
+
+``class_of`` reads the constants that the run's problem, compressor and graph declare: the largest L and the least mu of
+the workers' functions, the noise's variance sigma2 at every x, the heterogeneity zeta2, the compressor's constant, and
+the range of the mixing matrix's eigenvalues.  Each is rounded so that the class grows, so a rate for the class covers
+the run.  If a needed constant is missing or wrong, ``Unmet`` says which.  A *word* is an operation of the step, such as
+gossip.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass
+from decimal import ROUND_CEILING, ROUND_FLOOR
+from typing import TypedDict
+
+import numpy as np
+
+from verify_rates._support.significant_digits import round_towards
+from verify_rates.checks._base.declaration_checks import Broken, vouch
+from verify_rates.errors import whole
+from verify_rates.problems._sums.problem import Sum, as_term
+from verify_rates.problems._sums.terms import Term
+from verify_rates.solvers._engine.history import Setup
+from verify_rates.solvers._step_inspection import check_kinds, every_word, may_need_dimension
+from verify_rates.solvers.compressors._two_way import TwoWay
+from verify_rates.solvers.compressors.common import RandK
+from verify_rates.solvers.oracle import Compressor, Oracle
+from verify_rates.solvers.topologies.switching import Switching
+from verify_rates.theory._symbolic.assumptions.classes import get_class
+from verify_rates.theory._symbolic.assumptions.inputs import CONSTANTS
+
+DIGITS = 6  # of a constant; it is rounded so that the class grows
+EIGENVALUE_ERROR = 1e-12  # of a symmetric mixing matrix, in double precision
+MAX_MU_SHARE = 1 - 1e-4  # of L; a rate with noise needs mu < L
+CONVEX = "smooth_strongly_convex"
+NONCONVEX = "smooth"
+ClassOfTerm = tuple[str, float | None, float]  # name, L and mu
+
+
+class Unmet(Exception):
+    """An assumption fails for this run, or is not known to hold.  The message says which."""
+
+
+class Arguments(TypedDict, total=False):
+    """What ``rate`` and ``worst_case`` take to describe a class."""
+
+    functions: str | dict[str, ClassOfTerm]
+    objective: list[str]
+    L: float | None
+    mu: float
+    n: int
+    sigma2: float
+    zeta2_star: float | None
+    zeta2_sup: float | None
+    compressor: dict[str, float] | TwoWay[dict[str, float]]
+    mixing: tuple[float, float] | Switching
+    sampled: int
+    delays: str
+    d: int
+    mask: float
+
+
+@dataclass(frozen=True)
+class ClassOfRun:
+    """``arguments`` describe the class.  ``start`` is ``||x_0 - x*||^2``, or ``f(x_0) - inf f`` without convexity."""
+
+    arguments: Arguments
+    start: float
+    convex: bool
+    strongly_convex: bool
+
+
+def class_of(setup: Setup) -> ClassOfRun:
+    """The constants of every worker's function, of the noise, the compressor and the graph; or Unmet."""
+    for name, value in setup.hyper.items():
+        if isinstance(value, list):
+            raise Unmet(f"a guarantee needs constant hyper-parameters, and {name} follows a schedule")
+    if setup.method.shapes:
+        raise Unmet(f"a rate takes the model for one matrix, but here {setup.method.name} acts on each tensor")
+    problem = setup.problem
+    words = check_kinds(setup.method, setup.method.hypers(**setup.hyper))
+    try:
+        compressors: Sequence[Compressor | None] = _compressors_of(setup)
+        for compressor in compressors or [None]:
+            vouch(problem, compressor, kernels=False)
+    except Broken as contradiction:
+        raise Unmet(f"a declared constant is wrong: {contradiction}") from None
+    functions = _classes_of_sum(problem) if isinstance(problem, Sum) else {"f": _class_of_workers(problem)}
+    first_class, L, mu = next(iter(functions.values()))
+    convex = all(get_class(name).minimiser for name, _, _ in functions.values())
+    arguments = Arguments(n=problem.n, sigma2=_variance(problem))
+    if isinstance(problem, Sum):
+        arguments |= {"functions": functions, "objective": problem.objective}
+    else:
+        arguments |= {"functions": first_class, "L": L, "mu": mu}
+    arguments |= _heterogeneity(problem, convex)
+    if arguments["sigma2"] and "grad_pair" in every_word(setup.method, setup.method.hypers(**setup.hyper)):
+        raise Unmet(f"a rate with grad_pair needs the smoothness of one sample, which {problem.name} does not state")
+    if "compress" in words:
+        classes = [_class_of_compressor(compressor, problem.d) for compressor in _compressors_of(setup)]
+        arguments["compressor"] = classes[0] if len(classes) == 1 else TwoWay(*classes)
+    if "masked" in words:
+        arguments["mask"] = _share_of_mask(setup)
+    if may_need_dimension(setup.method, setup.method.hypers(**setup.hyper)):
+        arguments["d"] = problem.d
+    if "gossip" in words:
+        arguments["mixing"] = setup.topology if isinstance(setup.topology, Switching) else _spectrum(setup)
+    if setup.options.get("sampled") is not None:
+        arguments["sampled"] = whole(setup.options["sampled"], "sampled", 1)
+    if setup.options.get("delays") is not None:
+        if "stale" in words and "sampled" in arguments and not isinstance(setup.options["delays"], str):
+            raise Unmet("a guarantee needs workers that are drawn uniformly, but this run may be given its arrivals")
+        arguments["delays"] = "any"
+    strongly_convex = any(mu > 0 for _, _, mu in functions.values())
+    return ClassOfRun(arguments, _start(setup, convex), convex, strongly_convex)
+
+
+def _up(value: float) -> float:
+    return round_towards(value, DIGITS, ROUND_CEILING)
+
+
+def _down(value: float) -> float:
+    return round_towards(value, DIGITS, ROUND_FLOOR)
+
+
+def _class_of_workers(problem: Oracle) -> ClassOfTerm:
+    """A rate is about each worker's function, so the constants of their mean do not count."""
+    constants = problem.constants
+    if math.isinf(constants.L_max) and hasattr(problem, "declared"):
+        raise Unmet(f"a rate needs L_max, the smoothness of every worker's function, and {problem.name} declares none")
+    if not 0 < constants.L_max < math.inf:
+        raise Unmet(f"a rate needs smooth functions, and {problem.name} has no finite, positive L on the whole space")
+    L = _up(constants.L_max)
+    if constants.convex and constants.mu_min >= 0 and constants.x_star is not None:
+        return CONVEX, L, _down(min(constants.mu_min, MAX_MU_SHARE * L))
+    return NONCONVEX, L, 0.0
+
+
+def _classes_of_sum(problem: Sum) -> dict[str, ClassOfTerm]:
+    terms = dict(problem.terms)
+    if problem.base:
+        terms[problem.first] = [as_term(problem.base, per_worker=True)]
+    return {name: _class_of_terms(name, of_workers) for name, of_workers in terms.items()}
+
+
+def _class_of_terms(name: str, terms: list[Term]) -> ClassOfTerm:
+    """The first of the usual classes that contains the term of every worker."""
+    for kind in (CONVEX, "strongly_convex", NONCONVEX, "cocoercive_monotone", "lipschitz_monotone", "monotone"):
+        if all(term.within(kind) for term in terms):
+            functions = get_class(kind)
+            L = _up(max(term.L for term in terms)) if functions.takes_L else None
+            mu = _down(min(term.mu for term in terms)) if functions.takes_mu else 0.0
+            return kind, L, mu
+    raise Unmet(f"the term {name} is not known to be convex, smooth or monotone")
+
+
+def _variance(problem: Oracle) -> float:
+    if not getattr(problem, "stochastic", True):
+        return 0.0
+    sigma2 = problem.constants.sigma2_sup
+    if sigma2 is None or math.isinf(sigma2):
+        raise Unmet(f"a rate needs noise of bounded variance at every x, and {problem.name} has no such bound")
+    return _up(sigma2)
+
+
+def _heterogeneity(problem: Oracle, convex: bool) -> Arguments:
+    """None lets the workers differ without limit."""
+    if problem.n == 1:
+        return {}
+    size = problem.constants.zeta2_star if convex else problem.constants.zeta2_sup
+    limit = None if size is None or math.isinf(size) else _up(size)
+    return Arguments(zeta2_star=limit) if convex else Arguments(zeta2_sup=limit)
+
+
+def _compressors_of(setup: Setup) -> list[Compressor]:
+    given = setup.compressor
+    return [given.uplink, given.downlink] if isinstance(given, TwoWay) else [given] if given else []
+
+
+def _class_of_compressor(compressor: Compressor, d: int) -> dict[str, float]:
+    constants = compressor.constants(d)
+    for name in CONSTANTS:
+        if name in constants:
+            rounded = _down if name == "delta" else _up
+            return {name: rounded(constants[name])}
+    raise Unmet(f"the compressor {compressor.name} is not contractive, not unbiased and not absolute")
+
+
+def _share_of_mask(setup: Setup) -> float:
+    if type(setup.compressor) is not RandK:
+        raise Unmet("a rate needs a mask that keeps every entry with a known probability, as that of rand-k does")
+    return _down(setup.compressor.k / setup.problem.d)
+
+
+def _spectrum(setup: Setup) -> tuple[float, float]:
+    """The range of the mixing matrix's eigenvalues on deviations from the mean."""
+    topology = setup.topology
+    assert topology is not None  # the run has needed it
+    if np.abs(topology.W - topology.W.T).max() > EIGENVALUE_ERROR / topology.n:
+        raise Unmet(f"a rate needs a symmetric mixing matrix, and that of {topology.name} is not")
+    if topology.n == 1:
+        return 0.0, 0.0
+    eigenvalues = np.linalg.eigvalsh(topology.W)[:-1]
+    low = math.floor((eigenvalues[0] - EIGENVALUE_ERROR) * 10**DIGITS) / 10**DIGITS
+    high = math.ceil((eigenvalues[-1] + EIGENVALUE_ERROR) * 10**DIGITS) / 10**DIGITS
+    return max(low, -1.0), min(high, 1.0)
+
+
+def _start(setup: Setup, convex: bool) -> float:
+    problem = setup.problem
+    constants = problem.constants
+    if convex:
+        if constants.x_star is None:
+            raise Unmet(f"no minimiser of {problem.name} is known")
+        return _up(float(np.sum((setup.x0 - constants.x_star) ** 2)))
+    lowest = constants.f_star[0]
+    if not math.isfinite(lowest):
+        raise Unmet(f"a rate needs a function that is bounded below, and no f_star of {problem.name} is known")
+    return _up(max(0.0, problem.value(setup.x0) - lowest))

@@ -1,0 +1,115 @@
+"""The bound of a claim at the constants of a run, so that the two can be drawn together.
+
+A *claim* is a published or proposed theorem: a bound, written in *letters* such as L, mu and the number of steps N,
+with its conditions.  ``require_comparable`` refuses one that is no upper bound on this method's run.
+``claimed_bounds`` gives the letters their values in the run, and evaluates the bound for each N.  V0 is the claim's
+initial quantity, such as the first squared distance.  A claim that sets ``gamma = c/L`` gets the c that matches the
+run's step size.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from dataclasses import replace
+
+import numpy as np
+
+from verify_rates._guarantees.assumptions import Unmet
+from verify_rates._runs import repeated
+from verify_rates.checks._base.ignored_symbols import symbols_in
+from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define
+from verify_rates.checks._base.records import Values
+from verify_rates.checks._by_runs.membership import other_constant, other_letter
+from verify_rates.checks._by_runs.parabolas import needs_start
+from verify_rates.checks._by_runs.runs import constants_of
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.history import Setup
+from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay
+from verify_rates.theory.claims import Claim, _refuse_namesake
+
+MEASURES = ("distance", "function_gap", "grad_norm")  # that a rate bounds
+SAME_RTOL = 1e-9  # of a hyper-parameter that both the claim and the run give
+SAME_DIGITS = 12  # of a letter that is read from the step size, so that a step at the claim's limit meets it
+
+
+def require_comparable(claim: Claim, setup: Setup) -> None:
+    """UsageError unless the claim is an upper bound on something that a picture of this method's run can show."""
+    if claim.method != setup.method.name:
+        raise UsageError(f"the claim {claim.id} is not about {setup.method.name}; choose a claim of that method.")
+    _refuse_namesake(claim, setup.method)
+    if claim.check or claim.not_checkable or not claim.bound or claim.relation == ">=":
+        raise UsageError(f"the claim {claim.id} gives no upper bound on a run; choose one that does.")
+    if claim.measure not in MEASURES or claim.take not in ("last", "mean", "best") or claim.initial == "gap_to_last":
+        measures = " or ".join(MEASURES)
+        raise UsageError(
+            f"the claim {claim.id} cannot be drawn; it must bound the last, the best or the mean {measures}."
+        )
+
+
+def claimed_bounds(claim: Claim, setup: Setup, steps: Iterable[int]) -> np.ndarray:
+    """The bound after each number of steps, and inf where the claim says nothing.  Unmet if it never applies.
+
+    Unknown constants are 1.
+    """
+    try:
+        if isinstance(setup.compressor, TwoWay):
+            raise UsageError(ONLY_ONE)
+        letters = constants_of(claim, setup.problem, setup.compressor, setup.topology) | _letters_of_start(setup)
+    except (NotApplicable, Unsupported, UsageError) as why:
+        raise Unmet(str(why).rstrip(".")) from None
+    letters |= dict.fromkeys(claim.unknown_constants, 1.0)
+    V0 = _start(claim, setup) if needs_start(claim) else None
+    bounds = []
+    reason = "the run has no whole round"
+    for N in steps:
+        try:
+            bounds.append(_bound(claim, setup, letters, V0, int(N)) if N else math.inf)
+        except (NotApplicable, UsageError) as why:
+            reason = str(why).rstrip(".")
+            bounds.append(math.inf)
+    if np.isinf(bounds).all():
+        raise Unmet(reason)
+    return np.array(bounds)
+
+
+def _start(claim: Claim, setup: Setup) -> float:
+    if claim.initial == "distance" and setup.problem.constants.x_star is None:
+        raise Unmet(f"it counts from the distance to a minimiser, and none of {setup.problem.name} is known")
+    first_step = repeated(setup, steps=1, measure=claim.initial, every=1, seeds=[0])
+    (initial_values,) = first_step.values.values()
+    return float(initial_values[0, 0])
+
+
+def _multiple(claim: Claim, setup: Setup, values: Values) -> Values:
+    """If the claim's step size is a multiple of a free letter, as c/L is, the value of that letter in this run."""
+    free = symbols_in(claim.lets.get("gamma", "0")) - values.keys() - claim.lets.keys() - {"t"}
+    if len(free) != 1 or "gamma" not in setup.hyper:
+        return {}
+    (name,) = free
+    at_one = define(replace(claim, when=()), {**values, name: 1})["gamma"]
+    if isinstance(at_one, list) or not at_one:
+        return {}
+    return {name: float(f"{setup.hyper['gamma'] / at_one:.{SAME_DIGITS}g}")}
+
+
+def _letters_of_start(setup: Setup) -> dict[str, float | None]:
+    problem = setup.problem
+    x_star = problem.constants.x_star
+    return {
+        "F0": problem.value(setup.x0) - problem.constants.f_star[0],
+        "R2": None if x_star is None else float(np.sum((setup.x0 - x_star) ** 2)),
+        "G0": float(np.sum(problem.grads(setup.x0).mean(axis=0) ** 2)),
+    }
+
+
+def _bound(claim: Claim, setup: Setup, letters: dict[str, float | None], V0: float | None, N: int) -> float:
+    values = {**letters, **setup.hyper, "N": N, "V0": V0}
+    values = define(claim, values | _multiple(claim, setup, values))
+    for name, of_run in setup.hyper.items():
+        claimed = values[name]
+        if claimed is None or isinstance(claimed, list) or not np.allclose(claimed, of_run, rtol=SAME_RTOL, atol=0):
+            raise NotApplicable(f"the claim sets {name} = {claim.lets.get(name)}, and the run has another value")
+    if why := other_constant(claim.setting, setup.problem, values) or other_letter(claim, {}, letters, values):
+        raise NotApplicable(why)
+    return bound_of_run(claim, values, V0)

@@ -1,0 +1,72 @@
+"""Finished work is kept on disk, so that a stopped call goes on, and a similar one repeats nothing."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Callable
+from contextlib import nullcontext, suppress
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import TypeVar, cast
+
+from verify_rates._support.plain_data import plain
+from verify_rates.solvers._kernels import cache_keys
+from verify_rates.solvers._kernels.locks import in_turn
+
+PATIENCE = 120  # seconds to wait for the result of another process
+
+Data = TypeVar("Data")
+
+
+def folder() -> Path:
+    return cache_keys.root()
+
+
+@dataclass
+class Kept:
+    """JSON data by a key.  ``stamp`` is the hash of the code and the data; without one nothing goes to disk."""
+
+    stamp: str = ""
+    topic: str = "comparisons"
+    root: Path | None = None
+    _known: dict[str, object] = field(default_factory=dict)
+
+    def __reduce__(self) -> tuple[type[Kept], tuple[str, str, Path]]:
+        return Kept, (self.stamp, self.topic, self.root or folder())
+
+    def get(self, key: object, compute: Callable[[], Data]) -> Data:
+        """What is kept under the key, or else what is computed."""
+        if self.find(key) is None:
+            self.keep(key, compute())
+        return cast(Data, self.find(key))
+
+    def get_in_turn(self, key: object, compute: Callable[[], Data]) -> Data:
+        """The same for long work, which another process may have begun already."""
+        with in_turn(self._file(self._name(key)), PATIENCE) if self.stamp else nullcontext():
+            return self.get(key, compute)
+
+    def find(self, key: object) -> object | None:
+        name = self._name(key)
+        if self.stamp and name not in self._known:
+            with suppress(OSError, ValueError, TypeError, KeyError):  # it is missing, or a kill cut it short
+                self._known[name] = json.loads(self._file(name).read_text())["kept"]
+        return self._known.get(name)
+
+    def keep(self, key: object, data: object) -> None:
+        name, text = self._name(key), json.dumps({"kept": data}, default=float)
+        self._known[name] = json.loads(text)["kept"]
+        if not self.stamp:
+            return
+        file = self._file(name)
+        try:
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(text)
+        except OSError as error:
+            cache_keys.warn_not_kept(f"the folder {file.parent} cannot be written ({error.strerror})")
+
+    def _name(self, key: object) -> str:
+        return hashlib.sha256(json.dumps([self.stamp, plain(key)], sort_keys=True).encode()).hexdigest()[:32]
+
+    def _file(self, name: str) -> Path:
+        return (self.root or folder()) / self.topic / f"{name}.json"

@@ -1,0 +1,77 @@
+"""Test what a user declares about a compressor or a problem, before a verdict depends on it."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable
+from functools import lru_cache
+from typing import cast
+
+from verify_rates._support.lazy_imports import later
+from verify_rates.errors import UsageError
+from verify_rates.solvers._tracing.side_effects import fingerprint
+from verify_rates.solvers._user_errors import is_own
+
+with later():
+    from verify_rates.problems.checks import _dependence, check_constants
+    from verify_rates.solvers.compressors.check import check_compressor
+    from verify_rates.solvers.oracle import Compressor, Oracle
+    from verify_rates.theory._user_terms import contradiction
+
+BROKEN = "a declaration is wrong"  # how the status of a check begins that rests on one
+
+
+class Broken(Exception):
+    """A test contradicted a declared class or constant, or a name has two meanings.  The message has the numbers."""
+
+
+def vouch(problem: Oracle, compressor: Compressor | None = None, *, kernels: bool = True) -> None:
+    """Test the constants of a user's problem and the class of a user's compressor.
+
+    Parameters
+    ----------
+    kernels : also compare compiled versions with the functions, as a run on the compiled engine needs.
+
+    Raises
+    ------
+    Broken : a vector contradicts a declaration.
+    UsageError : a function fails, returns another shape or NaN, or does not repeat itself.
+
+    >>> from verify_rates.problems import get_problem
+    >>> vouch(get_problem("quadratic"), None)
+    """
+    first = problem if is_own(problem) else getattr(problem, "base", problem)  # of a sum
+    fault = _fault_of_problem(cast(Hashable, first), _version(first)) if is_own(first) else ""
+    if fault := fault or _fault_of_terms(problem):
+        raise Broken(fault)
+    if compressor is None or not is_own(compressor):
+        return
+    for kernel in (False, True) if kernels else (False,):
+        if fault := _fault_of_compressor(cast(Hashable, compressor), _version(compressor), problem.d, kernel):
+            raise Broken(fault)
+
+
+def _version(part: object) -> str:
+    """A hash of what the user's functions read, so that no finding outlives a change of a global."""
+    functions = [getattr(part, name, None) for name in ("value_function", "gradient_function")]
+    return fingerprint((*functions, getattr(type(part), "one", type(part))))
+
+
+def _fault_of_terms(problem: Oracle) -> str:
+    """The first fault of the user's terms in a sum, in the dimension of that sum."""
+    own = [term for terms in getattr(problem, "terms", {}).values() for term in terms if term.own]
+    return next(filter(None, (contradiction(term, term.kind, problem.d) for term in own)), "")
+
+
+@lru_cache(maxsize=64)
+def _fault_of_problem(problem: Oracle, version: str) -> str:
+    finding = next(iter(check_constants(problem)), None) or _dependence(problem)
+    return f"of problem {problem.name}, {finding}" if finding else ""
+
+
+@lru_cache(maxsize=64)
+def _fault_of_compressor(compressor: Compressor, version: str, d: int, kernel: bool) -> str:
+    try:
+        compressor.constants(d)
+    except UsageError:
+        return ""  # it does not go with this dimension, which the run will say
+    return next(map(str, check_compressor(compressor, d, kernel=kernel)), "")

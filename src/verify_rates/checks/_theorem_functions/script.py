@@ -1,0 +1,195 @@
+"""Write a counterexample as a program that needs only NumPy: the user's code, and all that ``let`` has returned."""
+
+from __future__ import annotations
+
+import ast
+import inspect
+import sys
+import textwrap
+from collections.abc import Callable
+from types import FunctionType, ModuleType
+
+import numpy as np
+
+from verify_rates.checks._theorem_functions import playback
+from verify_rates.checks._theorem_functions.execution import functions
+from verify_rates.checks._theorem_functions.execution.functions import Box, Curve, Function
+from verify_rates.checks._theorem_functions.execution.let import Let
+from verify_rates.checks._theorem_functions.execution.trial import Path, Trial
+from verify_rates.checks._theorem_functions.execution.values import write_choices
+from verify_rates.checks._theorem_functions.search.confirmation import Violation
+from verify_rates.checks._theorem_functions.search.runner import MOST_OUTCOMES, MOST_WORK, Runner
+from verify_rates.checks._theorem_functions.source import is_users, read_surroundings
+from verify_rates.checks._theorem_functions.theorem import Theorem
+from verify_rates.errors import Unsupported
+
+# In the first two lines, Python would take a comment on "Encoding: ..." for the file's encoding.
+SCRIPT = """from __future__ import annotations
+
+{header}
+
+{code}
+
+
+def _recorded_counterexample():
+    from numpy import array, inf, nan
+
+    tools = _recorded_tools()
+    Box, Curve, Function = tools["Box"], tools["Curve"], tools["Function"]
+
+    # What `let` returns, in the order of the calls.  This part is the same for all outcomes.
+    shared = [
+{shared}
+    ]
+    # Each {outcome}: its weight, its draws, and what `let` returns from there on.
+    outcomes = [
+{outcomes}
+    ]
+    return tools["play"]({function}, {name!r}, shared, outcomes)
+
+
+def _recorded_tools():
+{tools}
+    return locals()
+
+
+if __name__ == "__main__":
+{bindings}
+    raise SystemExit(0 if _recorded_counterexample() else 1)
+"""
+
+
+class _Recorder:
+    """Passes the calls on to ``let``, and keeps the answers as source text."""
+
+    def __init__(self, let: Let) -> None:
+        self._let = let
+        self.answers: list[str] = []
+
+    def __getattr__(self, word: str) -> Callable[..., object]:
+        call = getattr(self._let, word)
+
+        def record(*arguments: object, **options: object) -> object:
+            before = len(self.answers)
+            answer = call(*arguments, **options)
+            label = f"{word} {arguments[0]}" if arguments and word != "sup" else word
+            self.answers[before:] = [f"({label!r}, {_write_literal(answer)})"]  # calls within a sup do not recur
+            return answer
+
+        return call if word in vars(playback.Playback) else record
+
+
+def write_script(theorem: Theorem, name: str, violation: Violation) -> str:
+    """Raises Unsupported if the theorem uses something that cannot be copied."""
+    outcomes = 0 if violation.samples else MOST_OUTCOMES
+    paths = Runner(theorem).run(violation.case, 10 * MOST_WORK, outcomes, violation.samples).paths
+    records = []
+    for path in paths:
+        trial = Trial(violation.case, MOST_WORK, theorem.fixed)
+        recorder = _Recorder(Let(trial, Path(path.prefix, path.seed, path.means)))
+        theorem(recorder)
+        records.append(recorder.answers)
+    differs = (k for k, answers in enumerate(zip(*records, strict=False)) if len(set(answers)) > 1)
+    shared = next(differs, min(map(len, records)))
+
+    header = [f"A counterexample to {name} ({violation.evidence}).", *write_choices(violation.values)]
+    copier = _Copier()
+    copier.define(theorem.name, theorem.function)
+    return SCRIPT.format(
+        header="\n".join(f"# {line}" for text in header for line in textwrap.wrap(repr(text)[1:-1], 116)),
+        code="\n\n\n".join(filter(None, ["\n".join(sorted(copier.imports)), *copier.definitions])),
+        shared="\n".join(f"        {answer}," for answer in records[0][:shared]),
+        outcome="sample" if violation.samples else "outcome of chance",
+        outcomes="\n".join(
+            f"        ({float(path.probability)!r}, {path.draws}, [{', '.join(record[shared:])}]),"
+            for path, record in zip(paths, records, strict=True)
+        ),
+        function=theorem.name,
+        name=name,
+        tools=textwrap.indent("".join(map(_read_body, (functions, playback))), "    "),
+        bindings=textwrap.indent("\n".join(copier.bindings), "    "),
+    )
+
+
+def _read_body(module: ModuleType) -> str:
+    return inspect.getsource(module).partition("import annotations\n")[2]
+
+
+class _Copier:
+    """Collects the source of a function, and of all that it names."""
+
+    def __init__(self) -> None:
+        self.imports: set[str] = set()
+        self.definitions: list[str] = []
+        self.bindings: list[str] = []  # of the names that came from this package
+        self._defined: dict[str, object] = {}
+
+    def define(self, name: str, value: object) -> None:
+        if name in self._defined:
+            if self._defined[name] is not value:
+                raise Unsupported(f"the theorem uses two things called {name}, and a script has room for one")
+            return
+        self._defined[name] = value
+        own_name = getattr(value, "__name__", "")
+        home = "numpy" if getattr(np, own_name, None) is value else getattr(value, "__module__", "")
+        if value is functions.sq or value is functions.norm:
+            self.bindings.append(f"{name} = _recorded_tools()[{own_name!r}]")
+        elif own_name == "verify_rates":
+            self.bindings += ["import types", f"{name} = types.SimpleNamespace(**_recorded_tools())"]
+        elif isinstance(value, FunctionType) and is_users(value):
+            self._copy_function(name, value)
+        elif is_users(value):
+            raise Unsupported(f"a script holds only plain functions and data, and {name} is neither")
+        elif isinstance(value, ModuleType):
+            self.imports.add(f"import {name}" if name == own_name else f"import {own_name} as {name}")
+        elif own_name and getattr(sys.modules.get(home), own_name, None) is value:
+            self.imports.add(f"from {home} import {own_name} as {name}")
+        else:
+            self.imports.add("from numpy import array, inf, nan")
+            self.definitions.append(f"{name} = {_write_literal(value)}")
+
+    def _copy_function(self, name: str, function: FunctionType) -> None:
+        try:
+            text = textwrap.dedent(inspect.getsource(function))
+            node = ast.parse(text).body[0]
+        except (OSError, SyntaxError):
+            raise Unsupported(f"the source of {name} cannot be read; put it into a file") from None
+        if not isinstance(node, ast.FunctionDef) or hasattr(function, "__wrapped__"):
+            raise Unsupported(f"a script needs {name} as a plain `def`")
+        defaults = [default for default in (*node.args.defaults, *node.args.kw_defaults) if default]
+        named = [part.id for default in defaults for part in ast.walk(default) if isinstance(part, ast.Name)]
+        in_defaults = {other: function.__globals__[other] for other in named if other in function.__globals__}
+        imports = [ast.unparse(part) for part in ast.walk(node) if isinstance(part, (ast.Import, ast.ImportFrom))]
+        is_ours = any(value is functions.sq or value is functions.norm for value in in_defaults.values())
+        if is_ours or any("verify_rates" in line for line in imports):
+            raise Unsupported(f"a script cannot give this package to an import or a default argument of {name}")
+        for other, value in (in_defaults | read_surroundings(function)).items():
+            self.define(other, value)
+        self.definitions.append("\n".join(text.splitlines()[node.lineno - 1 :]))  # without its decorator
+        if name != node.name:
+            self.definitions.append(f"{name} = {node.name}")
+
+
+def _write_literal(value: object) -> str:
+    match value:
+        case Function():
+            return f"Function{_write_literal((value.curves, value.axes))}"
+        case Curve():
+            return f"Curve{_write_literal((value.knots, value.pieces))}"
+        case Box():
+            return f"Box{_write_literal((value.low, value.high, value.axes))}"
+        case np.ndarray() if value.dtype != object:
+            is_plain = value.size and value.dtype in (float, int, bool)
+            entries = f"array({value.tolist()})"
+            return entries if is_plain else f"{entries}.astype({str(value.dtype)!r}).reshape({value.shape})"
+        case np.generic():
+            return repr(value.item())
+        case list():
+            return f"[{', '.join(map(_write_literal, value))}]"
+        case tuple() if type(value) is tuple:
+            return f"({', '.join(map(_write_literal, value))}{',' if len(value) == 1 else ''})"
+        case dict() if type(value) is dict:
+            return f"dict({_write_literal(list(value.items()))})"
+        case None | int() | float() | str():
+            return repr(value)
+    raise Unsupported(f"a script holds only plain functions and data, and no {type(value).__name__}")

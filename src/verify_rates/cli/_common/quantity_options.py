@@ -1,0 +1,188 @@
+"""Options whose value is a quantity with its unit, or a measured file."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Any
+
+import click
+
+from verify_rates._support.lazy_imports import later
+from verify_rates.cli._common.options import COUNT
+from verify_rates.cli._common.output import say
+from verify_rates.errors import UsageError
+from verify_rates.solvers._specs import option
+
+with later():
+    from verify_rates.theory._measurements.link_fit import fit
+    from verify_rates.theory._measurements.links import read_links
+    from verify_rates.theory._measurements.logs import MeasuredLink
+    from verify_rates.theory._measurements.models import read_model
+    from verify_rates.theory._measurements.profiles import Profile, read_profile
+    from verify_rates.theory._notation import units
+
+FEW = 10_000  # fewer bytes or bit/s than this, without a unit, are probably meant in another unit
+
+
+class Measured(click.ParamType):
+    """The ``role`` is compute, slowest (of the compute times), latency, bandwidth, size (of a model), message or d."""
+
+    name = "text"
+
+    def __init__(self, role: str) -> None:
+        self.role = role
+
+    def convert(self, value: object, param: click.Parameter | None, ctx: click.Context | None) -> object:
+        if not isinstance(value, str):
+            return value
+        (kind, _, name), role = value.partition(":"), self.role
+        if kind == "profile" and role in ("compute", "slowest"):
+            means = profile(name).per_worker
+            return max(means) if role == "slowest" else means if len(means) > 1 else means[0]
+        if kind == "model" and role in ("size", "d"):
+            model = read_model(name)
+            for remark in model.remarks:
+                say(f"note: {remark}.")
+            return model.d if role == "d" else model
+        if kind in ("fit", "links") and role in ("latency", "bandwidth"):
+            found = link(name)
+            if role not in found:
+                raise UsageError(f"{name} says nothing about the {role}; give it as a number, or from another file.")
+            return found[role]
+        if role == "d":
+            return COUNT.convert(units.parameters(value) or value, param, ctx)
+        if sentence := understood(value, role):
+            note(f"note: {param.opts[0] if param else role} {value} is read as {sentence}.")
+        return value
+
+
+def understood(text: str, role: str) -> str:
+    """How a text is read, if people may have meant something else.
+
+    >>> understood("50", "compute"), understood("50ms", "compute")
+    ('50 seconds; write 50ms for milliseconds', '')
+    """
+    digits, unit = units.parts(text)
+    if role == "size" and units.in_billions(text):
+        return f"{digits} bytes; write {digits}B:fp32 or {digits}B:bf16 for {digits} billion parameters"
+    value = float(units.plain(digits, ".") or units.plain(digits, ",") or 0)
+    if unit or value <= 0:
+        return ""
+    if role == "size":
+        if value < 1:
+            raise UsageError(f"a size of {text} is less than one byte; add a unit, as in {text}GB.")
+        return f"{text} bytes; write {text}MB for megabytes" * (value < FEW)
+    if role == "bandwidth":
+        return f"{text} bit/s; write {text}Gbit/s or {text}Mbit/s for more" * (value < FEW)
+    return f"{text} seconds; write {text}ms for milliseconds" * (value > 1)
+
+
+def file_and_rest(text: str) -> tuple[str, str]:
+    """``FILE:MORE`` in two parts.  The name of the file may hold colons too."""
+    ends = [len(text), *(m.start() for m in re.finditer(":", text))]
+    end = next((k for k in ends if os.path.exists(text[:k])), len(text))
+    return text[:end], text[end + 1 :]
+
+
+def note(sentence: str) -> None:
+    """Say it once, after the answer; a command that fails says only why."""
+    ctx = click.get_current_context()
+    is_first = __name__ not in ctx.meta
+    told = ctx.meta.setdefault(__name__, {})
+
+    def at_the_end() -> None:
+        for each in told if sys.exception() is None else ():
+            say(each)
+
+    if is_first:
+        ctx.call_on_close(at_the_end)
+    told[sentence] = None
+
+
+@contextmanager
+def notes_unless_refused() -> Iterator[None]:
+    """If the block fails, its notes on how the files were read are taken back."""
+    meta = click.get_current_context().meta
+    earlier = set(meta.get(__name__, ()))
+    try:
+        yield
+    except Exception:
+        for sentence in set(meta.get(__name__, ())) - earlier:
+            del meta[__name__][sentence]
+        raise
+
+
+def link(text: str) -> dict[str, float]:
+    """Latency and bandwidth from ``FILE``, ``FILE:PLACE,PLACE`` or ``FILE:WHAT_WAS_TIMED``,
+    as far as the file has them.
+    """
+    name, rest = file_and_rest(text)
+    found = fit(name, rest or None)
+    values = found.link()
+    note(f"note: {name} is read as {found.measured}.")
+    for doubt in found.doubts:
+        note(f"doubt about {name}: {doubt}")
+    return values
+
+
+def profile(text: str) -> Profile:
+    """``FILE`` or a folder, with any of ``:skip=3``, ``:match=NAME`` and ``:stream=NAME``; see ``read_profile``."""
+    name, *parts = re.split(r":(skip|match|stream)=", text)
+    chosen = dict(zip(parts[::2], parts[1::2], strict=True))
+    found = read_profile(name, skip=option(chosen.pop("skip", "0")), **chosen)
+    for doubt in found.doubts:
+        say(f"doubt about the compute time by {name}: {doubt}")
+    return found
+
+
+def network_with_places(files: Sequence[str], **numbers: float | str | None) -> dict[str, Any]:
+    """As :func:`network`, but a table of links becomes ``places`` and keeps each of its links."""
+    for text in files:
+        name, rest = file_and_rest(text)
+        reading = fit(name, rest or None)
+        if isinstance(reading, MeasuredLink) and (places := reading.places):
+            for sentence in filter(None, (places.note and f"{places.note}.", *reading.doubts)):
+                note(f"note: {name}: {sentence}")
+            still_open = {k: v for k, v in numbers.items() if v is not None or k not in places.tables()}
+            return network([other for other in files if other is not text], None, **still_open) | {"places": places}
+    return network(files, None, **numbers)
+
+
+def network(files: Sequence[str], tables: str | None, **given: float | str | None) -> dict[str, Any]:
+    """Latency and bandwidth from ``--network``, ``--links``, ``--latency`` and ``--bandwidth``;
+    each must be given once.
+    """
+    sources: list[tuple[str, Mapping[str, object]]] = [(f"--{k}", {k: v}) for k, v in given.items() if v is not None]
+    sources += [(name, link(name)) for name in files]
+    if tables:
+        name, places = file_and_rest(tables)
+        found = read_links(name)
+        sources.append(("--links", found.tables(places.split(",") if places else None)))
+        if found.note:
+            note(f"note: {name}: {found.note}.")
+    joined = _joined(sources)
+    for key in given:
+        if key not in joined:
+            raise UsageError(f"give --{key}, or --network with a file that has it.")
+    return joined
+
+
+def _rest_of_network(files: Sequence[str], given: Collection[str]) -> dict[str, Any]:
+    """What ``--network`` adds to the given options, which may be ranges and so take precedence."""
+    rest = _joined([(name, {k: v for k, v in link(name).items() if k not in given}) for name in files])
+    if files and not rest:
+        raise UsageError("--network has no effect, since the options give all that it measures; leave one out.")
+    return rest
+
+
+def _joined(sources: Sequence[tuple[str, Mapping[str, object]]]) -> dict[str, Any]:
+    """The values of all sources.  No two may give the same one."""
+    for key in ("latency", "bandwidth"):
+        who = [name for name, values in sources if key in values]
+        if len(who) > 1:
+            raise UsageError(f"{who[0]} and {who[1]} both say the {key}; give one of them.")
+    return {k: v for _, values in sources for k, v in values.items()}

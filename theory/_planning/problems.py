@@ -1,0 +1,39 @@
+"""What a problem must meet before a plan promises anything about it."""
+
+from __future__ import annotations
+
+from verify_rates.errors import UsageError
+from verify_rates.problems._sums.problem import Sum
+from verify_rates.problems.checks import _dependence, check_constants
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers._worker_weights import require_equal_workers
+from verify_rates.solvers.oracle import Oracle
+from verify_rates.theory.claims import Claim
+
+ROUNDED_HETEROGENEITY = 1e-20  # of L^2: the squared gradients at a computed minimiser that all workers share
+
+
+def require_plannable(problem: Oracle) -> None:
+    """UsageError for a sum of functions, and for a user's problem that is not what it declares."""
+    if isinstance(problem, Sum) and list(problem.objective) != [problem.first]:
+        raise UsageError(f"a plan compares methods for one smooth function; give one term of {problem.name} alone.")
+    require_equal_workers(problem, "a plan")
+    own = getattr(problem, "base", problem)
+    if is_own(own) and (fault := next(iter(check_constants(own)), None) or _dependence(own)):
+        raise UsageError(f"a plan cannot rest on the problem {own.name}: {fault}")
+
+
+def require_covered(problem: Oracle, claim: Claim) -> None:
+    """UsageError if the problem lies outside the assumptions of the claim whose bound counts the steps."""
+    setting, constants = claim.setting, problem.constants
+    mu = constants.mu_min if setting.per_worker else constants.mu
+    differ = constants.zeta2_star is None or constants.zeta2_star > ROUNDED_HETEROGENEITY * constants.L**2
+    unmet = {
+        "convex functions": setting.functions == "smooth_strongly_convex" and (mu < 0 or not constants.convex),
+        "exact gradients": not setting.noise and getattr(problem, "stochastic", False),
+        "a minimiser that all workers share": setting.shared_minimiser and problem.n > 1 and differ,
+        f"n = {setting.n}": setting.n not in ("any", problem.n),
+    }
+    for assumption, is_unmet in unmet.items():
+        if is_unmet:
+            raise UsageError(f"{claim.id} assumes {assumption}, unlike {problem.name}; name another claim or problem.")
