@@ -26,7 +26,7 @@ from typing import Any, NamedTuple
 from unittest.mock import patch
 
 ROOT = Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "tests" / "worst_case"))
+sys.path.insert(0, str(ROOT / "tests" / "support"))
 examples = importlib.import_module("from_pepit")
 
 ACCURACY = 1e-6
@@ -155,7 +155,7 @@ def write_page(rows: list[Row], solver: str) -> None:
     for family, folder in examples.FAMILIES.items():
         lines += [
             "",
-            f"### [{folder.replace('_', ' ').capitalize()}](../../tests/worst_case/from_pepit/{family}.py)",
+            f"### [{folder.replace('_', ' ').capitalize()}](../../tests/support/from_pepit/{family}.py)",
             "",
         ]
         lines += [f"| {' | '.join(heads)} |", "|" + " --- |" * len(heads)]

@@ -16,7 +16,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 TESTS = Path(__file__).parents[1] / "tests"
-sys.path += [str(TESTS / name) for name in ("support", "worst_case", "checks", "all_parameters", "lemmas", "printed")]
+sys.path += [
+    str(TESTS / name) for name in ("support", "checks", "theory/lyapunov/find_theorem", "theory/lyapunov/lemmas")
+]
 os.environ["VERIFY_RATES_KEEP_THEOREMS"] = "0"  # or a second run would not search
 os.environ["VERIFY_RATES_PROOF_SECONDS"] = "0"  # or a proof would stand in for the search for a counterexample
 

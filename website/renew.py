@@ -43,7 +43,9 @@ def steps() -> Steps:
     return {
         "theorems": [f"website/complexities.py {name}" for name in names("theory/_lyapunov/stored/*.json")],
         "verdicts": ["website/verdicts.py"],
-        "proofs": [f"benchmarks/all_parameters.py {claim}" for claim in names("src/*/checks/_by_theorem/stored_proofs/*")],
+        "proofs": [
+            f"benchmarks/all_parameters.py {claim}" for claim in names("src/*/checks/_by_theorem/stored_proofs/*")
+        ],
         "comparisons": [f"website/comparisons.py --again {paper}" for paper in names("src/*/_pages/comparisons/*")]
         + ["website/comparisons.py"],  # those that are newly declared
         "complexities": ["website/complexities.py"],

@@ -8,7 +8,8 @@ where start and floor are sums of D and of the errors, each times a formula.  SG
 
 The checker sees that all formulas scale with L (``steps/units.py``), so that it may take L = 1.  With "summed" it sees
 that H scales away too (``steps/every_h.py``).  The pieces must cover the region (``algebra/region.py``).  On each piece
-it makes the sums (``symbolic_inequalities.py``), and compares the multiples of D and of each error with those of the bound.
+it makes the sums (``symbolic_inequalities.py``), and compares the multiples of D and of each error with those
+of the bound.
 
 A "scale", such as a threshold, is taken to be 1 too.  The constants of operators count like one more error, "1" or "d".
 So normalised SGD has, for every r > 0 and 0 < gamma <= r/L,

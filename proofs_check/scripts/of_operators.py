@@ -1,8 +1,8 @@
 """Proofs of the inequalities that the checker uses for nonlinear operators: signs, clipping, Muon's and Adam's steps.
 
 A proof of a rate knows the result u of such an operator at v only through quadratic inequalities.  For example,
-u = sign(v) has <v, u - u'> >= 0 for every u' with entries in [-1, 1].  ``_checker/steps/builtin_operators.py`` lists them, and
-the constants here are read from there.
+u = sign(v) has <v, u - u'> >= 0 for every u' with entries in [-1, 1].
+``_checker/steps/builtin_operators.py`` lists them, and the constants here are read from there.
 
     maximisers, rescale, vote          u maximises a concave function on a ball
     clipping, bias_of_any_noise        a lower bound on E<c, u>, if u is the projection of c + noise

@@ -15,7 +15,8 @@ Local SGD has v = 0 and b = -gamma H, so E|x_J - x_0|^2 <= gamma^2 (H - 1) (H E|
 
 ``_partial_sums`` bounds the sum of the first j steps by 2 (j/H) T.  ``drift`` averages this over j, and ``momentum``
 uses it with the weights r^k.  ``proximal`` stands alone.  Names in capitals are mean squares, or their roots in
-``proximal``.  ``proof.py`` says how to read a step, and ``_checker/steps/summed_round.py`` applies the lemmas to a method.
+``proximal``.  ``proof.py`` says how to read a step, and ``_checker/steps/summed_round.py`` applies the lemmas
+to a method.
 The proofs are our own.
 """
 

@@ -1,12 +1,11 @@
 """The verdict from concrete runs, as ``check`` and ``compare`` share it."""
 
 import json
-import sys
 from dataclasses import replace
-from pathlib import Path
 
 import pytest
 import sympy as sp
+from planted import FAULTS, UNSEEN
 
 import verify_rates as vr
 from verify_rates.checks._attacks.faces.face import faces_of
@@ -17,9 +16,6 @@ from verify_rates.checks.reports.witness import replay, stored
 from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
 from verify_rates.theory._time_complexity.claim_law import law_of_claim
 from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
-
-sys.path.append(str(Path(__file__).parents[1] / "compare"))
-from planted import FAULTS, UNSEEN
 
 slow, exhaustive = pytest.mark.slow, pytest.mark.exhaustive
 

@@ -1,29 +1,10 @@
 """Upper ends in expectation that explicit random runs once passed."""
 
-from typing import NamedTuple
-
 import pytest
+from noisy_steps import Own, own_method, then_a_shared_gradient
 
 import verify_rates as vr
-from verify_rates.solvers.method import Method
-from verify_rates.solvers.words import PerWorker, each, gossip, grad, prox
-
-
-class Own(NamedTuple):
-    x: PerWorker
-
-
-class NoHyper(NamedTuple):
-    pass
-
-
-def own_method(step):
-    return Method(step.__name__, step, Own, NoHyper)
-
-
-def then_a_shared_gradient(s, w, h, t):
-    y = s.x - grad(w, s.x)
-    return Own(y - grad(w, y, of="h"))
+from verify_rates.solvers.words import each, gossip, grad, prox
 
 
 def then_a_shared_proximal_step(s, w, h, t):

@@ -6,14 +6,10 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
+from adam_steps import Hyper, Moments, moments, two_fields
 
 import verify_rates as vr
 from verify_rates.solvers.method import Method
-
-
-class Hyper(NamedTuple):
-    gamma: float
-
 
 # --- a round whose length depends on the step size -------------------------------------------------------------------
 
@@ -51,25 +47,6 @@ def test_a_tuned_rate_counts_the_rounds_of_its_own_step_size():
 
 GAMMA, ROUNDS = 0.05, 200
 ON_A_PARABOLA = SimpleNamespace(grad=lambda x: x, mean=lambda v: v, times=np.multiply, divide=np.divide, sqrt=np.sqrt)
-
-
-class Moments(NamedTuple):
-    x: vr.Shared
-    m: vr.Shared
-    v: vr.Shared
-    other: vr.Shared
-
-
-def moments(s, w):
-    g = w.mean(w.grad(s.x))
-    return 0.5 * s.m + 0.5 * g, 0.75 * s.v + 0.25 * w.times(g, g), g
-
-
-def two_fields(s, w, h, t):
-    m, v, g = moments(s, w)
-    other = 0.75 * s.other + 0.25 * w.times(g, g)
-    a, b = w.divide(m, w.sqrt(v) + 1), w.divide(m, w.sqrt(other + 1))
-    return Moments(s.x - h.gamma * (a + 16 * (a - b)), m, v, other)
 
 
 def eps_warms_up(s, w, h, t):

@@ -360,7 +360,7 @@ def test_known_rates_are_decided_at_hard_points(point):
 
 
 def test_the_search_for_a_small_factor_does_not_stall():
-    import test_known_rates as known
+    import known_rates as known
 
     assert known._robust_momentum({"L": 1, "mu": 0.9, "lam": 1.0}, 1).upper == pytest.approx(0.01, rel=1e-6)
 

@@ -5,8 +5,8 @@ offset and the floor are sums of the constants of noise and heterogeneity, each 
 multiple 0.25 of sigma2 = 4 adds 1.
 
 ``rate_of`` takes the first proof that holds in fractions.  ``_proposed`` puts in the constants and rounds upwards, and
-``checker_gate.py`` asks the independent checker.  If no proof is left, ``_without_proof`` names a quadratic that diverges, or
-else gives ``advice``.
+``checker_gate.py`` asks the independent checker.  If no proof is left,
+``_without_proof`` names a quadratic that diverges, or else gives ``advice``.
 """
 
 from __future__ import annotations

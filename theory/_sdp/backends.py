@@ -5,7 +5,8 @@ The primal is ``max c'z`` over ``A z <= b``, ``E z = 0``, semidefinite Gram matr
 part of each Gram matrix (its *slack matrix*) must be semidefinite, and the part of the scalars must vanish.  A *margin*
 asks for slack matrices of at least that multiple of the identity, so that they survive a solver's residual.
 
-``solve_conic`` chooses between ``clarabel_dual`` and ``through_cvxpy``.  Both return a ``Raw``, which ``verified_bounds.py`` has
+``solve_conic`` chooses between ``clarabel_dual`` and ``through_cvxpy``.
+Both return a ``Raw``, which ``verified_bounds.py`` has
 yet to check.  ``conic_program`` is the plain call of Clarabel, which other searches use too.
 """
 

@@ -7,7 +7,8 @@ without its unbounded vectors.
 
 A general solver factors a matrix with a row for every unknown and for every inequality.  Here a step factors the
 smaller of the two sides alone.  The last steps use a QR factorisation, so the points satisfy their equations to
-rounding.  They also lie strictly inside the cones.  Nothing here is trusted: ``verified_bounds.py`` verifies the points.
+rounding.  They also lie strictly inside the cones.
+Nothing here is trusted: ``verified_bounds.py`` verifies the points.
 """
 
 from __future__ import annotations

@@ -1,7 +1,8 @@
 """A verified lower and upper bound (the two *ends*) on the value of a semidefinite program, in double precision.
 
 A feasible point gives the lower end, and feasible multipliers give the upper end.  ``in_doubles`` tries ways to find
-them in the order of their cost, keeps the best that ``verified_bounds.py`` accepts, and stops at the wanted relative *width*:
+them in the order of their cost, keeps the best that ``verified_bounds.py`` accepts,
+and stops at the wanted relative *width*:
 
     1. a solve with few of the inequalities (``working_set.py``);
     2. for tiny programs, Clarabel with a little room to every constraint;
@@ -9,8 +10,8 @@ them in the order of their cost, keeps the best that ``verified_bounds.py`` acce
     4. Clarabel on the whole program, if it is large or may be infeasible.
 
 Where some vector is unbounded, no multipliers are strictly feasible.  The upper end then comes from a *face*: the
-relaxed program without that vector (``facial_reduction.py``).  A *blend* mixes a nearly feasible point with a strictly feasible
-one.
+relaxed program without that vector (``facial_reduction.py``).
+A *blend* mixes a nearly feasible point with a strictly feasible one.
 """
 
 from __future__ import annotations

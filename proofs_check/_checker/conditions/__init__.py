@@ -11,6 +11,7 @@ A proof adds up multiples of them.  It lists each as a row [name, numbers, multi
     of_lemmas.py       local steps, delays, and the definition of D
     sums.py            the sum of the conditions, and the test that it leaves nothing negative
 
-In all statements, i and j are points, k and l are calls, and b is a block (``steps/script_interpreter.py``).  A point has the
+In all statements, i and j are points, k and l are calls, and b is a block (``steps/script_interpreter.py``).
+A point has the
 position x_i, the gradient g_i and the value f_i.  Products and values are expectations of means over the workers.
 """

@@ -1,4 +1,6 @@
-"""The conditions of nonlinear operators (``steps/operators.py``), and those that a step states (``steps/stated_conditions.py``).
+"""The conditions of nonlinear operators, and those that a step states.
+
+Their calls are in ``steps/operators.py`` and ``steps/stated_conditions.py``.
 
 The result u of an operator at v is an unknown vector.  A proof knows only these *conditions* of it:
 
@@ -8,7 +10,8 @@ The result u of an operator at v is an unknown vector.  A proof knows only these
     value in norm, gradient in norm       smoothness in the max or spectral norm, along a step of bounded length
     stated, stated equal                  what the step itself requires, such as an exact line search
 
-``steps/builtin_operators.py`` lists the inequalities of each operator.  Their constants enter the bound as multiples of 1, or of
+``steps/builtin_operators.py`` lists the inequalities of each operator.
+Their constants enter the bound as multiples of 1, or of
 the dimension d in a theorem for every d.  The code says that they are *charged* to the *letter* "1" or "d".
 """
 

@@ -5,7 +5,8 @@ charges.  These additions are at most C in total.  If no function value is left 
 semidefinite form in each block of unknown vectors, then the sum is at least 0.  So F + C >= 0.
 
 A *fact* is an inequality of ``conditions/``, and its *charge* is its constant right side, such as sigma2.  A *block*
-holds unknowns that are orthogonal to all others (``steps/script_interpreter.py``).  For example, take one worker, L = 1, x* = 0
+holds unknowns that are orthogonal to all others (``steps/script_interpreter.py``).
+For example, take one worker, L = 1, x* = 0
 and a gradient g with the noise e.  Let F = |x|^2 - |x - g - e|^2.  Add twice |g|^2 - <g, x> <= 0, and once
 |e|^2 <= sigma2.  That leaves |g|^2 in the block of x and g, and 0 in that of e.  So F + sigma2 >= 0 in expectation.
 

@@ -7,7 +7,8 @@ scripts keep two places instead, which start at 0 as v does:
     z+ = running_spread(z, g - a) = sqrt(theta z^2 + theta (1 - theta) (g - a)^2)
 
 Then ``v = a^2 + z^2`` in every step.  The field "squares" of a certificate names these places.  This file checks that
-all steps move them in this way, and that each call of a quotient has the inequalities that ``builtin_operators.py`` gives it.
+all steps move them in this way, and that each call of a quotient has the inequalities that
+``builtin_operators.py`` gives it.
 
 **What a call stands for.**  ["adam_quotient", eps, most, low, high, c, late] of (m, a, z) is
 

@@ -17,7 +17,8 @@ An operator gives u for the argument v; r is the smaller side of v as a matrix, 
     fading_quotient eps most        the same with the lesser of that and sqrt((a^2 + z^2)/(1 - k^2))
     ones                        1 in every entry
 
-A quotient may have four more numbers, which say what it stands for.  ``adam_quotient.py`` derives the first two from these.
+A quotient may have four more numbers, which say what it stands for.
+``adam_quotient.py`` derives the first two from these.
 """
 
 from __future__ import annotations

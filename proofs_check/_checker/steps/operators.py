@@ -5,7 +5,8 @@ The problem may have three more fields: "d", the dimension; "norm", such as ["sp
 functions are L-smooth; and "operators", the inequalities of those that are not built in, which are then assumed.
 
 A use of an operator is known by the number k of its call and a role r: 0 for the call itself, 1 for the maximiser with
-which it is compared, and 2 for the operator at the argument without its noise.  ``builtin_operators.py`` has the inequalities of
+which it is compared, and 2 for the operator at the argument without its noise.
+``builtin_operators.py`` has the inequalities of
 each operator, and ``conditions/of_operators.py`` the conditions that name them.
 
 A theorem for all parameters may have "d": "d".  Its bound is then linear in d, as it is in sigma2, and the constants of

@@ -5,7 +5,8 @@ state, the mixed fields, and the gradients at the iterates, each less its value 
 functions, the gradients and values are those that the next step asks for.  Means and deviations over the workers have
 their own P.  For gradient descent with gamma = 1/L, ``V = |x - x*|^2`` gives ``q = (1 - mu/L)^2``.
 
-``best_contraction`` hands a round of many local steps to ``../long_rounds/``, which proves a *chain* of one inequality for
+``best_contraction`` hands a round of many local steps to ``../long_rounds/``,
+which proves a *chain* of one inequality for
 each step.  Any other round must leave the fixed point in place (``_searched``).  ``_narrowest`` takes a lower bound
 from quadratics, and an upper bound from ``proved_factor.py``.  The answer carries a :class:`Rate` where the prover of
 rates proves the factor in fractions.  Otherwise a worst case in doubles has verified it.

@@ -1,8 +1,8 @@
 """The factor q in ``V(after a round) <= q V(before)``, proved in fractions by the prover of rates.
 
 No Lyapunov function V beats the slowest quadratic, and often some V attains its factor.  So ``proved_factor`` tries
-that first.  If it fails, the search in doubles proposes a factor (``../numerical/verified_contraction.py``), and its answer stands
-where the prover fails again.
+that first.  If it fails, the search in doubles proposes a factor (``../numerical/verified_contraction.py``),
+and its answer stands where the prover fails again.
 
 A proof in fractions needs a little room.  ``_Prover.proved`` raises q by about ``min(1e-9 q, 1e-6 (1 - q))``, which is
 all that the proof costs: 0.81 becomes about 0.81 + 8e-10.

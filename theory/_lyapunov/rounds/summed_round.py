@@ -8,8 +8,8 @@ local step, and that of the last step.  A path is a graph of the operations, wit
 where local_grad is the mean of the H gradients.  ``local_steps.py`` bounds how far from x these are taken.
 
 ``summed_question`` makes the round count as one step.  ``two_paths`` traces both paths at H = 2, and refuses any other
-use of t.  ``summed_script`` joins their *scripts* (``round_scripts.py``) into one.  ``inside_script`` gives the state at a
-random step of the round, for a bound on the mean over all steps.
+use of t.  ``summed_script`` joins their *scripts* (``round_scripts.py``) into one.
+``inside_script`` gives the state at a random step of the round, for a bound on the mean over all steps.
 """
 
 from __future__ import annotations

@@ -6,8 +6,8 @@ the first chart, and writes its variables as ratios of the theorem's parameters.
 the first is ``lambda_0 = 4 gamma/delta``.  The weights of V are exact.  Each is a monomial in the parameters, times a
 polynomial in these ratios.
 
-``proof_of_page`` writes the weights (``_Letters``), V and the lemmas (``../proof_text/``), and the inequalities that give
-the bound (``_descent``).  ``multipliers_page.py`` adds their multipliers, where it can.
+``proof_of_page`` writes the weights (``_Letters``), V and the lemmas (``../proof_text/``),
+and the inequalities that give the bound (``_descent``).  ``multipliers_page.py`` adds their multipliers, where it can.
 """
 
 from __future__ import annotations

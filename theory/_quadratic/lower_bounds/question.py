@@ -1,6 +1,7 @@
 """The question for a lower bound on the steps: a method, a family of hard quadratics, and the error that is measured.
 
-A *shape* is one member of the family.  Its exact errors come from the matrix of the step (``deterministic_errors.py``), or, if the
+A *shape* is one member of the family.  Its exact errors come from the matrix of the step
+(``deterministic_errors.py``), or, if the
 step draws at random, from the map of its second moments (``coins.py``).  ``Runs`` is what both offer to the search.  A
 ``Stretch`` stands for some steps in a row, on all shapes and step sizes at once.  Two stretches join into one, so
 ``repeated`` takes k equal ones in at most 2 log2(k) joins.

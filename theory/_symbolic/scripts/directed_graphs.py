@@ -5,7 +5,8 @@ both the mean and equal vectors, and one call may enlarge a deviation.  So a cal
 a known part plus a *fading sum* of the changes since then, and the graph's *gain* bounds that sum over the rounds.
 
 The known parts need the Perron vectors u R = u and C v = v.  They give two linear maps: U d = mean(u d) of a deviation,
-and V s = (v - 1) s of a shared vector.  ``_checker/steps/directed_graphs.py`` derives all conditions, with the same numbers.
+and V s = (v - 1) s of a shared vector.  ``_checker/steps/directed_graphs.py`` derives all conditions,
+with the same numbers.
 """
 
 from __future__ import annotations

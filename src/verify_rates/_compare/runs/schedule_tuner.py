@@ -4,7 +4,8 @@ The schedule raises the step size to gamma and then lowers it to 0.  Such a run 
 never cut short.  The whole schedule is stretched until a shorter and a longer one lie on both sides of the accuracy.
 The steps are interpolated between these two, in the logarithm of the length.
 
-The functions mirror those of ``step_size_search.py``.  ``search_step_size`` doubles or halves the length, and tunes gamma at each
+The functions mirror those of ``step_size_search.py``.
+``search_step_size`` doubles or halves the length, and tunes gamma at each
 with few seeds.  ``confirm_step_size`` refines gamma, and measures the steps with fresh seeds, which had no part in the
 search.
 

@@ -2,8 +2,8 @@
 
 A theorem's constants must hold at its longest step, and its limit is a power of 2.  Both differ from method to method
 by the luck of a search.  So times that are to be compared come from its proof, solved again with the problem's numbers
-in place of its symbols, such as L and sigma2 (``_lyapunov/fitted_constants.py``).  Each number is rounded so that the class
-grows, and the independent checker accepts every bound.
+in place of its symbols, such as L and sigma2 (``_lyapunov/fitted_constants.py``).
+Each number is rounded so that the class grows, and the independent checker accepts every bound.
 
 ``Fitter.best`` begins at the settings and the step size that the theorem prefers.  It then changes gamma, the batches
 B, or both, for as long as that saves time.  H, tau and delta stay.  All step sizes lie on one grid, so the networks

@@ -1,7 +1,8 @@
 """The worst case of one method on a class of problems, as a band of seconds with two edges.
 
 The upper edge (``find_upper_edge``) is the time that a bound promises.  A theorem or claim for all parameters is
-minimised over the settings and the step size.  A theorem then gets the constants that fit these values (``fitted_constants.py``).
+minimised over the settings and the step size.  A theorem then gets the constants that fit these values
+(``fitted_constants.py``).
 Without such a formula, ``rate`` proves a bound for at most two choices of the settings.
 
 These searches are local, so two of them may differ a little on the same steps.  Where a method takes the steps of SGD,

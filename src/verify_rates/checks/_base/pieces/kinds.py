@@ -1,6 +1,7 @@
 """How the two kinds of workers of a problem differ: the factors in a claim's ``mean(L_i)``, ``Max(zeta_i)`` and so on.
 
-``theory/_notation/worker_constants.py`` says which standard letter each factor multiplies.  The steeper kind gets all of L, and
+``theory/_notation/worker_constants.py`` says which standard letter each factor multiplies.
+The steeper kind gets all of L, and
 the flatter one all of mu.  So the workers' constants stay valid if a claim declares a larger L or a smaller mu.
 """
 

@@ -1,0 +1,12 @@
+"""The answer of a command, for tests of several folders."""
+
+from __future__ import annotations
+
+
+def asked(*words):
+    from click.testing import CliRunner
+
+    from verify_rates.cli import main
+
+    result = CliRunner().invoke(main, [str(w) for w in words])
+    return result.exit_code, result.stdout, result.stderr

@@ -1,0 +1,13 @@
+"""One small problem of each family."""
+
+from __future__ import annotations
+
+from verify_rates.problems import problems
+
+
+def families():
+    return {
+        name
+        for name, made in problems().items()
+        if isinstance(made, type) and made.__module__.startswith("verify_rates.")
+    }

@@ -1,0 +1,217 @@
+"""A plan first says how to use the network, whatever the model is."""
+
+import json
+import pickle
+from pathlib import Path
+
+import numpy as np
+import pytest
+from click.testing import CliRunner
+from screen import assert_fits_a_screen
+
+import verify_rates as vr
+from verify_rates.cli import main
+from verify_rates.theory._planning import decision
+from verify_rates.theory._planning.rows import baseline
+from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.utilisation import utilisation
+
+REGIONS = Path(__file__).parents[2] / "data" / "networks" / "cloud_regions.csv"
+MODEL = ["--size", "7B:bf16", "--compute", "2.5s"]
+LINK = ["--latency", "80ms", "--bandwidth", "2Gbit/s"]
+
+
+def among_four(*thin, order=(0, 1, 2, 3), usual=8e9, **more):
+    """The shares for the places A to D, with thin links as (from, to, bandwidth)."""
+    bandwidth = np.full((4, 4), usual)
+    for start, end, value in thin:
+        bandwidth[start, end] = bandwidth[end, start] = value
+    network = Network(2.5, np.full((4, 4), 0.01), bandwidth[np.ix_(order, order)], "7B:bf16", 4)
+    return utilisation(network, [1], places=["ABCD"[k] for k in order], **more)
+
+
+def words(text):
+    return " ".join(str(text).split())
+
+
+@pytest.mark.slow
+def test_a_ring_that_avoids_the_thinnest_link_is_left_alone():
+    assert "The links carry at least 8 Gbit/s, with a latency of at most 10 ms." in among_four().scope
+    avoided = among_four((0, 2, 2e9))
+    assert "The lowest bandwidth is 2 Gbit/s, from A to C." in avoided.scope
+    assert avoided.scope.endswith("directly between all pairs, and a worker sends on one link at a time.")
+    assert avoided.reordering is None and "Reordering" not in str(avoided)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(
+    ("usual", "gain"),
+    [
+        (8e9, "every 9 batches instead of every 135, and that would then be the advice."),
+        (1e9, "every 68 batches instead of every 135, but 4 bits would still be advised."),
+    ],
+)
+def test_the_advice_says_what_a_better_ring_would_gain(usual, gain):
+    """A ring of four sends 1.5 times the 112 Gbit of the model over each link, and a batch takes 2.5 s."""
+    given, reordered = (among_four((1, 2, 5e8), usual=usual, order=order) for order in ((0, 1, 2, 3), (0, 1, 3, 2)))
+    advice, _, _ = str(given).partition("\n\n")
+    assert words(advice).endswith(
+        f"Reordering the ring of sites as A, B, D, C would let you exchange in 16 bits {gain}"
+    )
+    assert "in A, B, C and D" in given.scope and given.advice.bits < 16
+    assert given.reordering.way in reordered.ways
+    assert given.reordering.advised_bits == reordered.advice.bits
+    assert reordered.reordering is None
+
+
+@pytest.mark.slow
+def test_a_better_ring_obeys_the_question():
+    given = among_four((1, 2, 5e8), may_overlap=False, least_batches=16)
+    assert "in 16 bits without overlap every 80 batches instead of every 1,216," in words(given)
+
+
+@pytest.mark.slow
+def test_the_picture_shows_the_advice_and_its_alternatives():
+    given = among_four((1, 2, 5e8), usual=1e9)
+    figure = given.plot()
+    assert figure.get_suptitle().splitlines() == str(given).splitlines()[:2]
+    assert words(given.scope) in words(figure.get_supxlabel())
+    stages, intervals = ([bar.get_width() for bar in axes.patches] for axes in figure.axes)
+    H = given.advice.batches
+    assert stages[0] == pytest.approx(given.exchanges[0].shares[0])
+    assert stages[1] == pytest.approx(H / (H - 1 + 1 / stages[0]))
+    assert stages[1] < stages[2] < stages[3] == pytest.approx(1)
+    assert intervals == [*(one.hidden_from for one in given.exchanges[4:7]), 68]
+    for axes in figure.axes:
+        (advised,) = (label.get_text() for label in axes.get_yticklabels() if "Advice" in label.get_text())
+        assert advised.endswith("4 bits, overlap")
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize(("bandwidth", "may_overlap"), [("800Gbit/s", True), ("20Mbit/s", False)])
+def test_all_words_stay_inside_the_picture_and_the_screen(bandwidth, may_overlap):
+    given = utilisation(Network(0.5, 1e-5, bandwidth, "70B:bf16", 4), [1, 4, 16, 64, 256], may_overlap=may_overlap)
+    assert_fits_a_screen(str(given))
+    assert " 0 %" not in str(given)
+    figure = given.plot()
+    figure.draw_without_rendering()
+    for text in (*figure.texts, *(text for axes in figure.axes for text in (axes.title, *axes.texts))):
+        assert 0 <= text.get_window_extent().x0 < text.get_window_extent().x1 <= figure.bbox.x1, text
+
+
+def shares(latency, bandwidth, **more):
+    return utilisation(Network(2.5, latency, bandwidth, "7B:bf16", 4), [1], **more)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("latency", "bandwidth", "advice"),
+    [
+        ("10us", "800Gbit/s", "Exchange updates after every batch (2.71 s), in 16 bits, and wait for them to arrive."),
+        ("1ms", "100Gbit/s", "Exchange updates every 7 batches (19.2 s), in 16 bits, and wait for them to arrive."),
+        ("80ms", "2Gbit/s", "Exchange updates every 18 batches (45 s), in 8 bits, and keep computing meanwhile."),
+        ("80ms", "100Mbit/s", "Exchange updates every 190 batches (475 s), in 4 bits, and keep computing meanwhile."),
+    ],
+)
+def test_other_networks_get_other_advice(latency, bandwidth, advice):
+    assert str(shares(latency, bandwidth)).splitlines()[0] == advice
+
+
+@pytest.mark.slow
+def test_the_advised_round_is_the_shortest_that_hides_the_link():
+    """The direct collective sends 2 (n - 1)/n of the message, which has 8.5 bits a number, and has two latencies."""
+    exchange = 1.5 * 7e9 * 8.5 / 2e9 + 2 * 0.08
+    advice = shares("80ms", "2Gbit/s").advice
+    assert (advice.batches - 1) * 2.5 < exchange <= advice.batches * 2.5
+    assert advice.share == pytest.approx(1)
+    assert advice.plain_share == pytest.approx(2.5 / (2.5 + 1.5 * 56 + 6 * 0.08))
+
+
+@pytest.mark.slow
+def test_the_advice_obeys_the_question():
+    assert not shares("80ms", "2Gbit/s", may_overlap=False).advice.overlaps
+    assert shares("80ms", "2Gbit/s", least_batches=16).advice.batches == 32
+
+
+def test_without_computing_there_is_no_advice():
+    idle = utilisation(Network(0, 1, 1e9, "1MB", 2), [1])
+    assert str(idle).startswith("The workers mostly wait")
+    with pytest.raises(vr.UsageError, match="no advice to draw"):
+        idle.plot()
+
+
+class Begun(KeyboardInterrupt):
+    pass
+
+
+@pytest.fixture
+def no_proofs(monkeypatch):
+    def stop(*_):
+        raise Begun
+
+    monkeypatch.setattr(decision, "_Comparison", stop)
+
+
+@pytest.mark.exhaustive
+def test_the_table_and_the_picture_need_no_proof(no_proofs, tmp_path):
+    picture = tmp_path / "plan.png"
+    done = CliRunner().invoke(main, ["plan", *MODEL, *LINK, "--workers", "4", "--sigma2", "1", "--plot", str(picture)])
+    assert done.exit_code == 0
+    assert picture.stat().st_size
+    assert done.stdout.startswith("Exchange updates every 18 batches")
+    assert "65 / 100 %" in done.stdout
+
+
+@pytest.mark.slow
+def test_a_plan_gives_one_advice_and_proves_only_on_demand(monkeypatch):
+    proofs = []
+    monkeypatch.setattr(decision, "built_in", lambda *_: proofs.append(1) or [baseline()])
+    plan = vr.plan(latency="80ms", bandwidth="2Gbit/s", size="7B:bf16", compute=2.5, mu=0.5, over={"H": [1]})
+    short = str(plan)
+    assert "Exchange updates" in plan._repr_html_() and "SGD" not in short and not proofs
+    assert plan.details().splitlines()[0] == short.splitlines()[0]
+    assert plan.answer.guarantee and plan.compared == len(proofs) == 1
+    assert str(plan) == short and pickle.loads(pickle.dumps(plan)) == plan
+
+
+def seconds_per_step(*options):
+    done = CliRunner().invoke(main, ["timeline", "local_sgd", "H=64", *MODEL, *options, "--json"])
+    assert done.exit_code == 0, done.output
+    return json.loads(done.stdout)["seconds_per_step"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "places", "n"),
+    [
+        ([*LINK, "--workers", "4"], None, 4),
+        (["--network", f"{REGIONS}:Ohio,Tokyo,Frankfurt"], ["Ohio", "Tokyo", "Frankfurt"], None),
+        (["--links", f"{REGIONS}:Ohio,Tokyo,Frankfurt"], ["Ohio", "Tokyo", "Frankfurt"], None),
+        (["--network", f"{REGIONS}:Ohio,Tokyo,Frankfurt", "--workers", "8"], ["Ohio", "Tokyo", "Frankfurt"], 8),
+    ],
+)
+def test_plan_and_timeline_have_the_same_collective(no_proofs, options, places, n):
+    link = {"places": vr.read_links(REGIONS).among(places)} if places else {"latency": "80ms", "bandwidth": "2Gbit/s"}
+    tables = []
+    vr.plan(**link, n=n, size="7B:bf16", compute=2.5, mu=0.5, over={"H": [64]}, early=tables.append)
+    assert tables[0].exchanges[0].shares == pytest.approx([2.5 / seconds_per_step(*options)])
+
+
+@pytest.mark.slow
+def test_a_time_line_can_still_charge_one_transfer():
+    one_transfer = pytest.approx(2.5 + (56 + 0.08) / 64)
+    assert seconds_per_step(*LINK) == one_transfer
+    assert seconds_per_step(*LINK, "--workers", "4", "--collective", "none") == one_transfer
+    assert seconds_per_step(*LINK, "--workers", "4", "--link", "fair") == one_transfer
+
+
+@pytest.mark.exhaustive
+def test_the_details_have_a_picture_of_their_own(tmp_path, monkeypatch):
+    monkeypatch.setattr(decision, "built_in", lambda *_: [baseline()])
+    picture = tmp_path / "plan.svg"
+    for option, is_convex in (("--json", False), ("--details", True)):
+        done = CliRunner().invoke(main, ["plan", *MODEL, *LINK, "--mu", "0.5", "--plot", str(picture), option])
+        assert done.exit_code == 0, done.output
+        drawn = picture.read_text(encoding="utf-8")
+        assert ("convex" in drawn) == is_convex
+        assert "zeta2_star" in drawn  # the inputs, in its metadata
