@@ -22,7 +22,7 @@ MODERATE = 1e50  # fourth powers of such entries do not overflow, so a NaN is th
 
 _READ_ALL_VARIABLES = frozenset({"locals", "vars", "eval", "exec", "f_locals"})
 _WORDS = tuple(
-    f"verify_rates.solvers.{name}" for name in ("words", "_engine.arrays", "_tracing.tracer", "_tracing.stand_ins")
+    f"verify_rates.solvers.{name}" for name in ("_words.", "_engine.arrays", "_tracing.tracer", "_tracing.stand_ins")
 )
 
 
@@ -59,7 +59,7 @@ def fault(error: BaseException, owned: Callable[[str], bool] = lambda file: True
     """
     for frame, line in reversed(list(traceback.walk_tb(error.__traceback__))):
         file, module = frame.f_code.co_filename, frame.f_globals.get("__name__", "")
-        if module in _WORDS:
+        if module.startswith(_WORDS):
             continue  # a word got bad arguments, so look at its caller
         if module == "verify_rates" or module.startswith("verify_rates."):
             return None  # the innermost frame outside the libraries decides whose error it is

@@ -9,7 +9,7 @@ Solvers and certificates both trust these graphs.  A graph of a user's function 
 
 1. the trace found no flaw, which is something that a graph cannot hold (``tracer``),
 2. a call on arrays and plain numbers does the same (``probe``), and
-3. that call neither draws random numbers nor changes anything that a later call reads (``outside``).
+3. that call neither draws random numbers nor changes anything that a later call reads (``side_effects``).
 
 It then holds for all h and t that pass its tests and have its pinned values.  Python can hide a branch from a trace, as
 in ``type(t) is int and t > 3``.  So the second point is checked again at each step that an exact analysis reads.

@@ -49,7 +49,7 @@ _SEQUENCES = (list, tuple, collections.deque)
 _STANDARD = tuple(os.path.realpath(sysconfig.get_paths()[name]) + os.sep for name in ("stdlib", "platstdlib"))
 _INSTALLED = {"site-packages", "dist-packages"}  # of any environment
 _SOURCES_OF_DRAWS = ("random", "numpy.random", "scipy.stats")
-_TRACING = (f"{PACKAGE}solvers._tracing.", f"{PACKAGE}solvers.words", "numpy.", "copy")
+_TRACING = (f"{PACKAGE}solvers._tracing.", f"{PACKAGE}solvers._words.", "numpy.", "copy")
 
 
 @functools.cache

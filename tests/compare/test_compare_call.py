@@ -136,7 +136,7 @@ def test_a_claim_that_does_not_apply_to_the_problem_says_why(one_probe):
 
 @pytest.mark.exhaustive
 def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
-    monkeypatch.setattr("verify_rates._work.result_cache.folder", lambda: tmp_path)
+    monkeypatch.setattr("verify_rates.solvers._caching.result_cache.folder", lambda: tmp_path)
     alone = vr.compare(["gd", "local_sgd"], **SMALL, seed=7)
     shutil.rmtree(tmp_path / "comparisons")
     assert vr.compare(["gd", "local_sgd"], **SMALL, seed=7, jobs=2).to_json() == alone.to_json()

@@ -19,9 +19,9 @@ from verify_rates._compare.theory.band import FITTED
 from verify_rates._compare.theory.bounds import find_bound
 from verify_rates._compare.theory.fitted_constants import Fitter
 from verify_rates._compare.theory.worst_case import WorstCase
-from verify_rates._work.result_cache import Kept
 from verify_rates.problems import get_problem
 from verify_rates.proofs_check.checker import Refused
+from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.theory._lyapunov import checker_gate
 from verify_rates.theory._lyapunov.fitted_constants import refitted
 from verify_rates.theory._lyapunov.stored import stored_theorem

@@ -44,7 +44,7 @@ def file(tmp_path_factory):
 def race(file, tmp_path_factory):
     folder = tmp_path_factory.mktemp("kept")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("verify_rates._work.result_cache.folder", lambda: folder)
+        patch.setattr("verify_rates.solvers._caching.result_cache.folder", lambda: folder)
         return vr.compare(["gd", "deco_sgd"], trace=file, latency="150ms,350ms", **SMALL)
 
 

@@ -137,7 +137,7 @@ def has_examples(name):
 @pytest.mark.usefixtures("same_catalogue_afterwards")
 def test_examples_in_docstrings(name):
     module = importlib.import_module(name)
-    given = within_a_step() if name in OF_OPERATIONS else {}
+    given = within_a_step() if name.startswith(OF_OPERATIONS) else {}
     given["annotations"] = None  # or the examples would inherit the module's import from __future__
     found = doctest.testmod(module, extraglobs=given, optionflags=doctest.ELLIPSIS | doctest.IGNORE_EXCEPTION_DETAIL)
     assert found.failed == 0

@@ -34,7 +34,7 @@ def faults(function):
     text = inspect.getdoc(function) or ""
     examples = doctest.DocTestParser().get_examples(text)
     arguments = inspect.signature(function).parameters
-    given = within_a_step().keys() if function.__module__ in OF_OPERATIONS else set()
+    given = within_a_step().keys() if function.__module__.startswith(OF_OPERATIONS) else set()
     found = [f"no entry for {name}" for name in arguments if name not in described(text)]
     found += [f"the example lacks {name}" for name in sorted(undefined_names(examples) - given)]
     if "\nReturns\n-------\n" not in text:

@@ -8,7 +8,7 @@ from verify_rates.solvers._engine.plan import generators, twins
 from verify_rates.solvers._engine.staleness import Ages
 from verify_rates.solvers.compressors import get_compressor
 
-OF_OPERATIONS = ("verify_rates.solvers.words", "verify_rates.solvers._operators.builtin_operators")
+OF_OPERATIONS = ("verify_rates.solvers._words.", "verify_rates.solvers._operators.builtin_operators")
 
 
 def within_a_step():

@@ -17,6 +17,7 @@ from typing import Any
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers import method
+from verify_rates.solvers._caching.code_digests import digest as digest
 from verify_rates.solvers.method import methods
 
 with later():
@@ -152,15 +153,6 @@ def local_sources(path: str | Path) -> list[Path]:
                 folders = [file.parents[level - 1]] if level else [file.parent, root, *packages]
                 waiting += [n for folder in folders for n in _neighbour(folder, name)]
     return sorted(found)
-
-
-def digest(files: list[Path]) -> str:
-    """A hash of the names and the bytes of these files."""
-    h = hashlib.sha256()
-    for file in files:
-        data = file.read_bytes()
-        h.update(f"{file.name}\0{len(data)}\0".encode() + data)
-    return h.hexdigest()
 
 
 def _parse(file: Path) -> ast.Module:

@@ -215,7 +215,7 @@ def _words_of_a_step() -> dict[str, Callable[..., Any]]:
     """Functions whose first argument is the world, as a step function calls them."""
     modules = (words, builtin_operators)
     functions = [pair for module in modules for pair in inspect.getmembers(module, inspect.isfunction)]
-    homes = [module.__name__ for module in modules]
+    homes = {builtin_operators.__name__, *(word.__module__ for word in words.WORDS.values())}
     return {
         name: f
         for name, f in sorted(functions, key=lambda pair: pair[0])

@@ -35,10 +35,11 @@ from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted, shown
-from verify_rates._work.fingerprints import names_in, stamp_of, stamp_of_step
+from verify_rates._work.fingerprints import names_in, stamp_of
 from verify_rates._work.process_pool import shared_out, tell
-from verify_rates._work.result_cache import Kept
 from verify_rates._work.time_left import Log, followed
+from verify_rates.solvers._caching.code_digests import stamp_of_step
+from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.theory._measurements.nonlinear_links import BentBandwidth
 
 with later():

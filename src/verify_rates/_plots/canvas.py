@@ -22,7 +22,7 @@ from matplotlib.colors import Colormap, to_rgb
 from matplotlib.figure import Figure
 from matplotlib.typing import ColorType
 
-from verify_rates._plots import figures, style_overrides
+from verify_rates._plots import style_overrides, venue_styles
 from verify_rates._support.plain_data import plain
 from verify_rates._support.views import _Style
 from verify_rates.errors import UsageError, found
@@ -64,11 +64,11 @@ def styled(given: Mapping[str, object]) -> Iterator[None]:
     if axes is not None and "width" in named:
         raise UsageError("the figure of the given axes has its width already; leave out ax or width.")
     if "title" in named:
-        figures.check_label(str(named["title"]))
+        venue_styles.check_label(str(named["title"]))
     earlier = [*axes.lines, *axes.collections, *axes.patches] if axes else []
     token = _drawing.set(_Drawing(cast(_Style, named), earlier))
     try:
-        with figures.context(settings()) if is_for_paper() else nullcontext():
+        with venue_styles.context(settings()) if is_for_paper() else nullcontext():
             yield
     finally:
         _drawing.reset(token)
@@ -83,10 +83,10 @@ def settings(venue: str = VENUE, wide: bool = True) -> dict[str, Any]:  # Any: m
     venue = style().get("venue", VENUE if is_for_paper() else venue)
     width = style().get("width", "page" if wide else "column")
     if width in ("column", "page"):
-        return figures.style(venue, wide=width == "page")
+        return venue_styles.style(venue, wide=width == "page")
     if not (isinstance(width, int | float) and INCHES[0] <= width <= INCHES[1]):
         raise UsageError(f"width is 'column', 'page', or {INCHES[0]} to {INCHES[1]} inches, not {width!r}.")
-    return figures.style(venue) | {"figure.figsize": (width, width)}
+    return venue_styles.style(venue) | {"figure.figsize": (width, width)}
 
 
 def as_png(figure: Figure) -> bytes:
@@ -105,7 +105,7 @@ def size_for(width: float, height: float) -> tuple[float, float]:
     """Return the inches of a single panel that would have this size without a venue."""
     if not is_for_paper():
         return width, height
-    wanted = settings(wide=width > figures.NARROW)["figure.figsize"][0]
+    wanted = settings(wide=width > venue_styles.NARROW)["figure.figsize"][0]
     return wanted, min(height, max(height * wanted / width, LEAST_HEIGHT))
 
 
@@ -124,7 +124,7 @@ def new_axes(width: float, height: float) -> tuple[Figure, Axes]:
 
 
 def is_narrow(figure: Figure) -> bool:
-    return is_for_paper() and figure.get_figwidth() <= figures.NARROW
+    return is_for_paper() and figure.get_figwidth() <= venue_styles.NARROW
 
 
 def panels(figure: Figure, down: int, across: int) -> np.ndarray:

@@ -4,11 +4,8 @@
 
 from __future__ import annotations
 
-import inspect
 import itertools
-import re
 from collections.abc import Mapping, Sequence
-from contextlib import AbstractContextManager
 from typing import Any, cast
 
 import matplotlib as mpl
@@ -17,18 +14,21 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.ticker import EngFormatter
-from tueplots import bundles
 from tueplots.constants.color import palettes
 
 from verify_rates._plots.data import Frame
-from verify_rates.errors import UsageError, nearest
+from verify_rates._plots.venue_styles import LIGHT as LIGHT
+from verify_rates._plots.venue_styles import NARROW as NARROW
+from verify_rates._plots.venue_styles import check_label as check_label
+from verify_rates._plots.venue_styles import context as context
+from verify_rates._plots.venue_styles import style as style
+from verify_rates._plots.venue_styles import venues as venues
 
 # Paul Tol's vibrant colours, which people with colour vision deficiencies tell apart.
 BLUE, CYAN, TEAL, ORANGE, RED, MAGENTA, GREY = (f"#{c}" for c in palettes.paultol_vibrant)
 BLACK = "#222222"
 _COLOURS = ("#444444", TEAL, ORANGE, BLUE, MAGENTA, CYAN, "#997700", "#663399")  # of methods, in their order
 _DASHES = ("-", (0, (5, 2.5)), (0, (1.5, 2)), (0, (6, 1.5, 1.5, 1.5))) * 2  # so that lines that coincide all show
-LIGHT = "#dddddd"
 RING: dict[str, Any] = {"marker": "o", "markersize": 6, "markeredgewidth": 0.7, "linestyle": ""}
 LONG_NUMBER = 1e4  # larger ticks get a prefix, as in 20k
 PAST_TARGET = 3  # a linear axis ends at this multiple of what the slowest method needs for the target
@@ -36,68 +36,6 @@ PAST_USUAL_END = 2  # if some miss the target, a linear axis ends at this multip
 STRETCHES = 60  # of an axis; a random curve has one point in each
 BAND_ALPHA = 0.15  # several bands may lie over each other
 DIRECTIONS = {"up": "sent", "down": "received", "both": "sent and received"}
-NARROW = 4.0  # inches; a narrower figure gets a legend with fewer columns
-
-# What every figure shares beside the venue's sizes.  The fonts ship with matplotlib, so that a figure is the same
-# everywhere; LaTeX is never run; Type 3 fonts, which venues refuse, are not written.
-_HOUSE = {
-    "text.usetex": False,
-    "font.family": "STIXGeneral",
-    "mathtext.fontset": "stix",
-    "pdf.fonttype": 42,
-    "svg.hashsalt": "verify-rates",
-    "axes.spines.top": False,
-    "axes.spines.right": False,
-    "axes.linewidth": 0.6,
-    "axes.grid": True,
-    "axes.axisbelow": True,
-    "grid.color": LIGHT,
-    "grid.linewidth": 0.4,
-    "xtick.major.width": 0.6,
-    "ytick.major.width": 0.6,
-    "xtick.minor.width": 0.4,
-    "ytick.minor.width": 0.4,
-    "lines.linewidth": 1.2,
-    "lines.markersize": 3.5,
-    "legend.frameon": False,
-    "legend.handlelength": 2.2,
-}
-
-
-def venues() -> dict[str, str]:
-    """Venues by name, each with the name of the latest bundle of tueplots for it.
-
-    >>> "neurips" in venues() and "icml" in venues()
-    True
-    """
-    found = (re.fullmatch(r"([a-z]+)(\d{4})", name) for name in sorted(dir(bundles)))
-    return {m[1]: m[0] for m in found if m}
-
-
-def style(venue: str = "neurips", wide: bool = False, height: float = 0.62) -> dict[str, Any]:
-    """The settings of a venue's column (``wide``: of the page where the venue has two columns);
-    ``height`` is a share of the width.
-
-    Errors: UsageError for an unknown venue, with the nearest known one.
-
-    >>> style("icml")["figure.figsize"][0], style("icml", wide=True)["figure.figsize"][0]
-    (3.25, 6.75)
-    """
-    known = venues()
-    if venue not in known:
-        raise nearest(venue, known, "venue")
-    bundle = getattr(bundles, known[venue])
-    options = inspect.signature(bundle).parameters
-    columns = {"column": "full" if wide else "half"} if "column" in options else {}
-    settings = bundle(**columns, **({"usetex": False} if "usetex" in options else {}))
-    width = settings["figure.figsize"][0]
-    return {**settings, **_HOUSE, "figure.figsize": (width, width * height), "figure.constrained_layout.use": True}
-
-
-def context(settings: Mapping[str, object]) -> AbstractContextManager[None]:
-    """Apply a style temporarily, on top of matplotlib's defaults instead of the user's settings."""
-    everything: dict[Any, Any] = {**mpl.rcParamsDefault, "backend": mpl.rcParams["backend"]}
-    return mpl.rc_context(everything | dict(settings))
 
 
 def _panels(figure: Figure, count: int) -> np.ndarray:
@@ -106,18 +44,6 @@ def _panels(figure: Figure, count: int) -> np.ndarray:
         return figure.subplots(1, count, sharey=True)
     figure.set_figheight((count + 0.5) * figure.get_figheight())
     return figure.subplots(count, sharey=True)
-
-
-def check_label(label: str) -> None:
-    """UsageError if matplotlib cannot draw the formula between the dollar signs of a label."""
-    figure = Figure()
-    figure.text(0, 0, label, usetex=False)
-    try:
-        figure.draw_without_rendering()
-    except ValueError:
-        raise UsageError(
-            f"the formula in the label {label!r} cannot be drawn; correct it, or write \\$ for a dollar sign."
-        ) from None
 
 
 def label_ends(axes: Axes, ends: Sequence[tuple[float, float, str, str]]) -> None:

@@ -25,7 +25,7 @@ from matplotlib.ticker import FixedLocator
 from matplotlib.transforms import Bbox
 from matplotlib.typing import ColorType
 
-from verify_rates._plots.figures import check_label
+from verify_rates._plots.venue_styles import check_label
 from verify_rates.errors import UsageError
 
 PAINTS = {  # the colours of each kind of artist; the first one is its main colour

@@ -9,15 +9,12 @@ import re
 from collections.abc import Iterable
 from pathlib import Path
 from types import FunctionType
-from typing import get_type_hints
 
 from verify_rates._arguments import userfile
 from verify_rates._support.lazy_imports import later
-from verify_rates.checks.reports._store import package_digest, versions
+from verify_rates.solvers._caching.code_digests import package_digest, versions
 from verify_rates.solvers._kernels import cache_keys
 from verify_rates.solvers._sums import names_in_problem
-from verify_rates.solvers._tracing.graph import Hyper
-from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.method import Method
 
 with later():
@@ -66,11 +63,3 @@ def stamp_of(method: Method, names: frozenset[str], files: Iterable[str] = ()) -
     """The same, with the user's functions and the values that they read."""
     functions = [cache_keys.values_key(function) for function in own_functions(method, names)]
     return json.dumps([_stamp_of_files(files, filter(os.path.isfile, names)), functions])
-
-
-def stamp_of_step(method: Method, hyper: Hyper) -> str:
-    """What a method declares beside its code, and its traced steps.  These show a number that it reads from a file."""
-    declared = [method.kinds, get_type_hints(method.hyper), method.hyper._field_defaults, method.start]
-    graphs = [] if method.program.ours else clock_of(method.program, hyper).graphs.values()
-    steps = sorted(repr(graph.nodes) for graph in graphs)
-    return repr([method.program.name, declared, cache_keys.values_key(method.rounds), steps])

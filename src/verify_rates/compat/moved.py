@@ -167,6 +167,7 @@ RENAMED = {
     "solvers.common_compressors": "solvers.compressors.common",
     "solvers.compressor_check": "solvers.compressors.check",
     "solvers.compressor_kernels": "solvers.compressors.kernels",
+    "_work.result_cache": "solvers._caching.result_cache",
     "solvers.graphs": "solvers.topologies.fixed_graphs",
     "solvers.switching": "solvers.topologies.switching",
 }

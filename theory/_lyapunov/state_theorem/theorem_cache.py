@@ -17,7 +17,7 @@ from verify_rates.theory._lyapunov.rounds.round_question import statement_of
 from verify_rates.theory._worst_case.question import Question
 
 with later():
-    from verify_rates._work import fingerprints, result_cache
+    from verify_rates.solvers._caching import code_digests, result_cache
 
 VARIABLE = "VERIFY_RATES_KEEP_THEOREMS"
 TOPIC = "theorems"
@@ -50,7 +50,9 @@ def shelf_of(question: Question, take: str, *options: object) -> Shelf | None:
     if os.environ.get(VARIABLE) == "0":
         return None
     method, measure = question.method, question.measure
-    code = [fingerprints.stamp_of(method, frozenset()), fingerprints.stamp_of_step(method, question.hyper)]
+    code = [code_digests.package_digest(), repr(code_digests.versions())]
+    code += [code_digests.stamp_of_step(method, question.hyper)]
+    code += [] if method.program.ours else [values_key(method.step)]
     code += [values_key(measure)] if callable(measure) else []
     asked = [statement_of(question, take), repr(question.setting), repr(question.hyper), *options]
     return Shelf(result_cache.Kept(" ".join(code), TOPIC), asked)

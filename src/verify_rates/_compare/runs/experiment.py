@@ -38,9 +38,9 @@ from verify_rates._compare.runs.costs import Costs
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.trace_costs import TraceCosts
-from verify_rates._work.result_cache import Kept
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._gradient_accumulation import is_noisy, most_samples
+from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._models import method_on
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import is_own

@@ -36,8 +36,8 @@ from verify_rates._compare.runs.curves import Curve, running_mean
 from verify_rates._compare.runs.divergence import ends_far_above, is_rising
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates._work.process_pool import shared_out
-from verify_rates._work.result_cache import Kept
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._engine.proximal import NOT_SOLVED

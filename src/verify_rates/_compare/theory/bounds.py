@@ -33,8 +33,8 @@ from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._guarantees.laws import Sizes, law_at, law_for, of_sample
 from verify_rates._support.progress import shown
-from verify_rates._work.result_cache import Kept
 from verify_rates.errors import Unsupported
+from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.topologies.switching import Switching

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import ast
 import hashlib
-import importlib
 import json
 import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import suppress
 from dataclasses import fields, is_dataclass
 from functools import lru_cache
-from importlib import metadata
 from pathlib import Path
 
 from verify_rates._arguments.userfile import digest, local_sources
@@ -22,6 +19,9 @@ from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import SCHEMA_VERSION
 from verify_rates.checks._by_theorem.budget import seconds_for
 from verify_rates.errors import UsageError
+from verify_rates.solvers._caching.code_digests import LIBRARIES as LIBRARIES
+from verify_rates.solvers._caching.code_digests import package_digest as package_digest
+from verify_rates.solvers._caching.code_digests import versions as versions
 from verify_rates.solvers._data_paths import paths_in
 from verify_rates.solvers._kernels.cache_keys import function_key, values_key
 from verify_rates.solvers._specs import split_spec
@@ -37,8 +37,6 @@ with later():
     from verify_rates.solvers.compressors import compressors
     from verify_rates.solvers.topologies.fixed_graphs import own_topology
 
-LIBRARIES = ("numpy", "scipy", "sympy", "cvxpy", "clarabel", "numba", "scikit-learn", "networkx", "python-flint")
-_FOLDERS = ("", ".solvers", ".problems", ".theory", ".proofs_check")  # of the package; they may be links
 _VERSIONED = {*LIBRARIES, "sklearn", "flint", "verify_rates", *sys.stdlib_module_names}
 _READS = re.compile(
     r"(open|read|load)(_.*|txt|mat)?|fromfile|genfromtxt|memmap|environ|getenv|import_module|run_path|subprocess|sqlite3"
@@ -75,23 +73,6 @@ def key(
         "data": None if data is None else " ".join(_file_digest(Path(path)) for path in paths_in(data)),
     }
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
-
-
-@lru_cache(maxsize=1)
-def versions() -> dict[str, str]:
-    """Versions of everything a verdict depends on; a library that is not installed is left out."""
-    installed = {"verify-rates": importlib.import_module("verify_rates").__version__, "python": sys.version.split()[0]}
-    for name in LIBRARIES:
-        with suppress(metadata.PackageNotFoundError):
-            installed[name] = metadata.version(name)
-    return installed
-
-
-@lru_cache(maxsize=1)
-def package_digest() -> str:
-    """A hash of every source file of the installed package."""
-    folders = [Path(next(iter(importlib.import_module(f"verify_rates{name}").__path__))) for name in _FOLDERS]
-    return digest(sorted({file.resolve() for folder in folders for file in folder.rglob("*.py")}))
 
 
 def _record(value: object) -> object:

@@ -18,7 +18,7 @@ def searches(tmp_path, monkeypatch):
     """The list of the searches, with an empty place for theorems."""
     made, search = [], answer.search
     monkeypatch.delenv("VERIFY_RATES_KEEP_THEOREMS")
-    monkeypatch.setattr("verify_rates._work.result_cache.folder", lambda: tmp_path)
+    monkeypatch.setattr("verify_rates.solvers._caching.result_cache.folder", lambda: tmp_path)
     monkeypatch.setattr(answer, "search", lambda *arguments: made.append(arguments) or search(*arguments))
     return made
 

@@ -1,0 +1,1 @@
+"""The operations of a step, by topic.  ``solvers/words.py`` lists them all."""
