@@ -230,7 +230,7 @@ def main() -> None:
     sections = {"binary": binary_section, "dense": dense_section}
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument(
-        "--data", default=Path(__file__).parents[1] / "tests" / "data" / "a9a.gz", help="LIBSVM file (default: a9a)"
+        "--data", default=Path(__file__).parents[1] / "problems" / "_data" / "a9a.gz", help="LIBSVM file (default: a9a)"
     )
     parser.add_argument("--steps", type=int, default=10_000)
     parser.add_argument("--seeds", type=int, default=16)

@@ -41,7 +41,8 @@ DENSE_ABOVE = 0.4  # share of nonzeros above which rows are stored dense
 LARGEST = 1e100  # squares and sums of squares stay finite
 
 _GIVEN = "the given data"
-EMBEDDED = {  # the copies in scikit-learn; no column for an intercept is added
+_A9A_FILE = os.path.join(os.path.dirname(__file__), "a9a.gz")
+EMBEDDED = {  # all but a9a are the copies in scikit-learn; no column for an intercept is added
     "breast_cancer": (
         "UCI Wisconsin Diagnostic, 569 x 30; features standardised, rows divided by sqrt(30); benign against malignant"
     ),
@@ -51,7 +52,16 @@ EMBEDDED = {  # the copies in scikit-learn; no column for an intercept is added
         "UCI handwritten digits, 1797 x 128; the pixels and their squares, centred, and scaled so that a row has the "
         "mean squared length 1; odd against even digits"
     ),
+    "a9a": (
+        "UCI Adult (Becker and Kohavi 1996, CC BY 4.0), 32561 x 123; binary features, as encoded in the LIBSVM "
+        "collection; incomes above 50,000 dollars against the others"
+    ),
 }
+
+
+def _is_embedded(name: object) -> bool:
+    """Return whether this names a built-in data set.  LIBSVM's own file is called a9a, so a user's copy comes first."""
+    return isinstance(name, str) and name in EMBEDDED and not (name == "a9a" and os.path.exists(name))
 
 
 @dataclass(frozen=True, eq=False)
@@ -116,7 +126,7 @@ class Dataset:
 
     def warnings(self) -> tuple[str, ...]:
         """Those of the reader, and one of raw columns."""
-        is_meant = self.scaling or self.binary or self.name in EMBEDDED
+        is_meant = self.scaling or self.binary or _is_embedded(self.name)
         if is_meant or not (raw := of_raw_columns(self.A, self.columns)):
             return self.account.warnings
         advice = "give the problem the options standardise=true, intercept=true"
@@ -254,7 +264,7 @@ def get_data(
             raise UsageError(f"the data and the problem disagree on {key}; give it once.")
     options = _Options._make((given | written).values())
     path = os.fspath(data) if isinstance(data, (str, os.PathLike)) else None
-    if path not in EMBEDDED and (files := files_in(data) or ([] if path is None else [path])):
+    if not _is_embedded(path) and (files := files_in(data) or ([] if path is None else [path])):
         name = path or (files[0] if len(files) == 1 else f"{len(files)} files")
         of_files = account_of_files(data, files)
 
@@ -370,6 +380,9 @@ def _digits() -> tuple[np.ndarray, np.ndarray]:
 
 @lru_cache(maxsize=4)
 def _embedded(name: str) -> Dataset:
+    if name == "a9a":
+        adult = read_libsvm(_A9A_FILE)
+        return dataset(name, adult.A, adult.y, EMBEDDED[name])
     if name == "digits10":
         A, y = _digits()
         return dataset(name, A / 16.0, y, EMBEDDED[name])

@@ -108,7 +108,7 @@ def problem_facts(problem: Any) -> dict[str, str]:
     if read := getattr(base, "data_read", ""):
         facts["data"] = read
     if isinstance(base, Sharded):
-        if isinstance(base.data, str) and base.data in data.EMBEDDED:
+        if data._is_embedded(base.data):
             facts[base.data] = data.EMBEDDED[base.data]
         facts["regulariser"] = f"weight lam = {base.lam:g}"
     if isinstance(getattr(type(problem), "constants", None), cached_property) and "constants" not in vars(problem):

@@ -592,11 +592,10 @@ def test_embedded_sets():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("name", "shape", "binary"), [("a9a.gz", (32561, 123), True), ("mushrooms.gz", (8124, 112), True)]
+    ("name", "shape", "binary"), [("a9a", (32561, 123), True), (DATA_FILES / "mushrooms.gz", (8124, 112), True)]
 )
 def test_real_files_load_with_their_constants(name, shape, binary):
-    path = DATA_FILES / name
-    f = get_problem("logistic", data=str(path), n=10, batch=32, lam=1e-3)
+    f = get_problem("logistic", data=str(name), n=10, batch=32, lam=1e-3)
     c = f.constants
     assert f.A.shape == shape
     assert f.binary is binary
@@ -791,3 +790,9 @@ def test_a_user_may_draw_the_noise():
     assert not np.array_equal(f.grads(np.zeros(3), generators(2)), f.grads(np.zeros(3)))
     with pytest.raises(UsageError, match="fails a spot check: sigma2"):
         make_problem("own_wrong", 2, 3, own_value, grads, {**OWN, "sigma2_star": 0.7, "sigma2_sup": 0.7})
+
+
+def test_a_users_file_named_a9a_comes_before_the_built_in_data(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "a9a").write_text("-1 1:1\n+1 2:1\n")
+    assert get_problem("logistic", data="a9a", n=1).A.shape == (2, 2)

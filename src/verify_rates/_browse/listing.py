@@ -256,10 +256,7 @@ def _term_rows(extra: Iterable[ModuleType]) -> list[Row]:
 
 
 def _data_rows(extra: Iterable[ModuleType]) -> list[Row]:
-    return [
-        {"name": name, "what": f"{how}. The copy is scikit-learn's, without an intercept."}
-        for name, how in data.EMBEDDED.items()
-    ]
+    return [{"name": name, "what": f"{how}. No intercept is added."} for name, how in data.EMBEDDED.items()]
 
 
 _ROWS: dict[str, Callable[[Iterable[Any]], list[Row]]] = {
