@@ -33,12 +33,12 @@ def split_spec(text: str, what: str) -> tuple[str, list[str], dict[str, str]]:
     return found[1], given, named
 
 
-def comma_parts(text: str) -> list[str]:
-    """Split a text at the commas outside parentheses."""
+def comma_parts(text: str, separator: str = ",") -> list[str]:
+    """Split a text at the commas, or at another separator, outside parentheses."""
     depth, parts = 0, [""]
     for sign in text:
         depth += {"(": 1, "[": 1, ")": -1, "]": -1}.get(sign, 0)
-        if sign == "," and depth == 0:
+        if sign == separator and depth == 0:
             parts.append("")
         else:
             parts[-1] += sign

@@ -12,6 +12,7 @@ from collections.abc import Collection, Sequence
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError, real
+from verify_rates.solvers._value_lists import split_list
 from verify_rates.solvers.oracle import Oracle
 
 Weights = str | Sequence[float] | np.ndarray | None  # "equal", "size", or a number for each worker
@@ -44,7 +45,7 @@ def read_weights(given: Weights, n: int, sizes: Sequence[int] | np.ndarray | Non
 def _positive_numbers(given: str | Sequence[float] | np.ndarray, n: int) -> list[float]:
     allowed = f"weights is 'equal', 'size', or {n} positive numbers, one for each worker"
     try:
-        numbers = [real(item) for item in (given.split("|") if isinstance(given, str) else given)]
+        numbers = [real(item) for item in (split_list(given, "weights") if isinstance(given, str) else given)]
     except (TypeError, ValueError):
         raise UsageError(f"{allowed}, not {given!r}.") from None
     if len(numbers) != n:

@@ -10,7 +10,7 @@ import re
 import time
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import TYPE_CHECKING, Any, NamedTuple, cast, get_type_hints
 
 import numpy as np
 from joblib import cpu_count
@@ -27,6 +27,7 @@ from verify_rates.checks.reports._store import self_contained
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._specs import comma_parts, option
+from verify_rates.solvers._value_lists import read_range, split_list
 from verify_rates.solvers.method import Method, get_method, methods
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation.result_base import UNCHECKED
@@ -67,7 +68,7 @@ def sweep(method: str | Method, grid: Mapping[str, Any], **options: Any) -> Any:
     method : a method or its name.
     grid : values of hyper-parameters and of the arguments of the analysis, as
         ``{"gamma": "0.1:2:20", "delta": [0.1, 0.5]}``.
-        A text is ``LOW:HIGH:COUNT``, ``LOW:HIGH:COUNT:log``, values between commas, or one value.
+        A text is ``LOW:HIGH:COUNT``, ``LOW:HIGH:COUNT:log``, values between commas or bars, or one value.
     measure : "worst-case" (default), "rate", "contraction" or "simulate".
         The key "measure" of the grid names the quantity, as "distance".
     jobs : processes on this machine; by default one for each processor.
@@ -98,8 +99,8 @@ def sweep(method: str | Method, grid: Mapping[str, Any], **options: Any) -> Any:
     return optional("pandas", "tables").DataFrame(rows_of(method, grid, **options))
 
 
-def axis(name: str, given: Any) -> list[Any]:
-    """The values of one key of a grid.
+def axis(name: str, given: Any, may_be_schedule: bool = True) -> list[Any]:
+    """The values of one key of a grid.  For a real hyper-parameter, ``[a, b]`` is one schedule.
 
     >>> axis("gamma", "0.1:0.3:3"), axis("H", "1:4:3:log")
     ([0.1, 0.2, 0.3], [1, 2, 4])
@@ -113,8 +114,10 @@ def axis(name: str, given: Any) -> list[Any]:
         values = [given]
     elif ":" in given and not given[0].isalpha():
         values = _spaced(name, given)
+    elif name == "weights" or (may_be_schedule and "[" in given) or re.match(r"[^(]*=", given):
+        values = [option(part) for part in comma_parts(given)]  # the bars or brackets belong to one value
     else:
-        values = [option(part) for part in comma_parts(given)]
+        values = [option(part) for part in split_list(given, name)]
     if not values or not all(
         v if isinstance(v, str) else isinstance(v, (int, float)) and abs(v) < math.inf for v in values
     ):
@@ -125,17 +128,15 @@ def axis(name: str, given: Any) -> list[Any]:
 
 
 def _spaced(name: str, text: str) -> list[Any]:
-    parts, log = text.removesuffix(":log").split(":"), text.endswith(":log")
-    if len(parts) != 3:
-        raise UsageError(f"cannot read the range {text!r} of {name}; write LOW:HIGH:COUNT or LOW:HIGH:COUNT:log.")
-    unit = "/L" if all(end.endswith("/L") for end in parts[:2]) else ""
-    low, high, count = (number(part.removesuffix(unit), what=f"the range of {name}") for part in parts)
-    if unit and not np.allclose([2 * number(end, {"L": 2}) for end in parts[:2]], [low, high], atol=0):
-        raise UsageError(f"the ends of the range of {name} must be numbers or multiples of 1/L, not {text!r}.")
-    if count % 1 or not 2 <= count <= MOST_POINTS or (log and min(low, high) <= 0):
-        raise UsageError(f"the range of {name} needs a whole count from 2 to {MOST_POINTS}, and positive ends for log.")
-    spaced = np.geomspace(low, high, int(count)) if log else np.linspace(low, high, int(count))
-    return [option(f"{v:.12g}{unit}") for v in spaced]  # 12 digits: 0.3, not 0.30000000000000004
+    unit = "/L" if all(end.endswith("/L") for end in text.split(":")[:2]) else ""
+
+    def read(end: str) -> float:
+        multiple = number(end.removesuffix(unit), what=f"the range of {name}")
+        if unit and not math.isclose(2 * number(end, {"L": 2}), multiple):
+            raise UsageError(f"the ends of the range of {name} must be numbers or multiples of 1/L, not {text!r}.")
+        return multiple
+
+    return [option(f"{value:.12g}{unit}") for value in read_range(text, name, read, "lin", MOST_POINTS)]
 
 
 def axes_of(method: Method, measure: str, grid: Mapping[str, Any], fixed: Mapping[str, Any]) -> dict[str, list[Any]]:
@@ -149,7 +150,8 @@ def axes_of(method: Method, measure: str, grid: Mapping[str, Any], fixed: Mappin
         raise UsageError(
             f"{min(both)} is both an option of {measure} and a parameter of {method.name}; rename the parameter."
         )
-    axes = {name: axis(name, values) for name, values in {**grid, **fixed}.items()}
+    reals = {name for name, kind in get_type_hints(method.hyper).items() if kind is not int}
+    axes = {name: axis(name, values, name in reals) for name, values in {**grid, **fixed}.items()}
     for name in axes:
         if name not in (known := (*method.hyper._fields, *takes, "workers")):
             raise nearest(name, known, f"parameter of {measure} {method.name}")

@@ -147,7 +147,6 @@ def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
     ("line", "says"),
     [
         ("gd --latency 1ms:10s", "write LOW:HIGH:COUNT"),
-        ("gd --latency 10s:1ms:5", "must rise"),
         ("gd --latency 0:1s:5", "above 0"),
         ("gd --latency 1ms:1s:1", "count from 2 to 100"),
         ("gd --latency 1ms:1s:1000000", "count from 2 to 100"),

@@ -205,7 +205,7 @@ def test_a_killed_worker_changes_no_bit(mine, tmp_path, monkeypatch, cluster):
         ("gd gama=1 steps=1", "'gamma'"),
         ("gd gamma=0:1 steps=1", "LOW:HIGH:COUNT"),
         ("gd gamma=1+1/L:2+1/L:2 steps=1", "multiples of 1/L"),
-        ("gd gamma=0:1:3:log steps=1", "positive ends"),
+        ("gd gamma=0:1:3:log steps=1", "ends above 0"),
         ("gd gamma=0:1:1000 steps=1:1000:1000", "at most"),
         ("gd gamma=1 steps=1 --steps 2", "twice"),
         ("gd gamma=1 steps=1 --plot a.png", "one or two keys"),

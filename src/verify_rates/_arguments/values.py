@@ -20,6 +20,7 @@ from verify_rates._support.progress import shown
 from verify_rates.errors import Nonlinear, UnknownArgument, UsageError, nearest
 from verify_rates.solvers._specs import comma_parts, option
 from verify_rates.solvers._sums import SMOOTH_CONVEX, objective_of, require_names
+from verify_rates.solvers._value_lists import split_list
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._symbolic.assumptions.table import TABLE, Written
 
@@ -142,7 +143,7 @@ def value(text: str, known: Mapping[str, float] | None = None, what: str = "a va
     """
     inside = text.strip()
     if inside.startswith("[") and inside.endswith("]"):
-        return [number(part, known, what) for part in comma_parts(inside[1:-1])]
+        return [number(part, known, what) for part in split_list(inside, what) or [""]]
     if len(parts := comma_parts(inside)) > 1 and "(" not in inside:
         point = f"{'.'.join(parts)} for a number, or " if len(parts) == 2 else ""
         raise UsageError(
@@ -365,7 +366,7 @@ def _assumed(text: str, written: Written, name: str) -> object:
         return text
     if written is Written.NUMBER_OR_ANY and text == "any":
         return None
-    parts = comma_parts(text) if written is Written.NUMBERS else [text]
+    parts = (split_list(text, name) or [text]) if written is Written.NUMBERS else [text]
     values = [number(part, {}, name) for part in parts]
     if written in (Written.COUNT, Written.COUNT_OR_ANY, Written.NUMBERS):
         values = [int(value) if value == int(value) else value for value in values]
@@ -426,7 +427,7 @@ def mixing(text: str) -> Any:
     """
     if text[:1].isalpha():
         return text
-    ends = tuple(number(end, what="mixing") for end in text.split(","))
+    ends = tuple(number(end, what="mixing") for end in split_list(text, "mixing") or [text])
     return ends[0] if len(ends) == 1 else ends
 
 

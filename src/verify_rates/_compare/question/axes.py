@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
@@ -16,8 +17,8 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates._compare.question.values import as_list, as_number
-from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import UsageError
+from verify_rates.solvers._value_lists import read_list
 from verify_rates.theory._measurements.nonlinear_links import BentBandwidth
 from verify_rates.theory._notation import units
 
@@ -25,7 +26,6 @@ LATENCIES, BANDWIDTHS = "1ms:10s:5", "100Mbit/s:100Gbit/s:4"  # the default rang
 LATENCY, BANDWIDTH = "10ms", "10Gbit/s"  # the default values, beside a range of the other
 SEGMENTS = 4  # a curve has up to this many segments between two networks
 MAX_POINTS = 100
-EXAMPLES = {"latency": LATENCIES, "bandwidth": "10Mbit/s:10Gbit/s:4", "delta": "0.05:1:5"}
 
 Amount = str | float
 Range = Amount | Iterable[Amount]
@@ -108,7 +108,7 @@ def _read_delta(value: Amount, name: str) -> float:
     else:
         delta = as_number(value, name)
     if not 0 < delta <= 1:
-        raise UsageError(f"delta is the share of the entries that is kept, above 0 and at most 1, not {value!r}.")
+        raise UsageError(f"delta is the compression ratio k/d, above 0 and at most 1, not {value!r}.")
     return delta
 
 
@@ -125,28 +125,10 @@ def read_values(name: str, given: Range) -> list[float]:
     if name == "bandwidth" and isinstance(given, BentBandwidth):
         return [given]
     read = READERS[name]
-    if isinstance(given, str) and ":" in given:
-        return _read_range(name, given)
-    parts = given.split(",") if isinstance(given, str) else as_list(given)
-    # A text such as "1,5ms" may have a decimal comma, and must not pass for two values.
-    if isinstance(given, str) and any(part.strip().isdigit() for part in parts[:-1]):
+    if isinstance(given, str) and name != "delta" and re.fullmatch(r"\d+,\d+", given.strip()):
         raise UsageError(f"cannot read {name} {given!r}; write decimals with a point, and each value with its unit.")
+    parts = read_list(given, name, lambda part: read(part, name)) if isinstance(given, str) else as_list(given)
     values = sorted({float(read(part, name)) for part in parts})
     if not 1 <= len(values) <= MAX_POINTS:
         raise UsageError(f"{name} takes 1 to {MAX_POINTS} values, not {len(values)}.")
     return values
-
-
-def _read_range(name: str, text: str) -> list[float]:
-    """Read ``LOW:HIGH:COUNT`` as so many values with equal ratios."""
-    parts = text.removesuffix(":log").split(":")
-    if len(parts) != 3:
-        raise UsageError(f"cannot read the range {text!r} of {name}; write LOW:HIGH:COUNT, as {EXAMPLES[name]}.")
-    low, high = (float(READERS[name](end, name)) for end in parts[:2])
-    count = parts[2].strip()
-    if not (count.isascii() and count.isdigit() and len(count) < 9 and 2 <= int(count) <= MAX_POINTS):
-        raise UsageError(f"the range of {name} needs a whole count from 2 to {MAX_POINTS}, not {count!r}.")
-    if not 0 < low < high < math.inf:
-        raise UsageError(f"the range {text!r} of {name} must rise from a value above 0, as {EXAMPLES[name]}.")
-    # Rounding makes 0.01 of 0.010000000000000002.
-    return [round_to_digits(value, 12) for value in np.geomspace(low, high, int(count))]

@@ -11,12 +11,14 @@ from __future__ import annotations
 
 import itertools
 import math
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
+from typing import get_type_hints
 
 from verify_rates._compare.question.axes import BANDWIDTH, LATENCY, READERS, Axis, Link, Range, read_values
-from verify_rates._compare.question.entries import Entry, read_entry
-from verify_rates._compare.question.values import as_numbers
+from verify_rates._compare.question.entries import DELAY, Entry, read_entry
+from verify_rates._compare.question.values import as_numbers, require_an_exchange
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
 
@@ -87,13 +89,16 @@ def read_grid(over: Mapping[str, Range], entries: Sequence[Entry], **network_opt
 def _read_quantity(name: str, given: Range, entries: Sequence[Entry]) -> list[float]:
     """Read the values of one quantity: of the network, or a hyper-parameter that some method leaves open."""
     if name in READERS:  # the latency, the bandwidth or delta
-        return read_values(name, given.split("|") if isinstance(given, str) and "|" in given else given)
+        return read_values(name, given)
     allowed = list(dict.fromkeys(parameter for entry in entries for parameter in open_parameters(entry)))
     if name not in allowed:
         allowed += ["delta"] if any(entry.compresses for entry in entries) else []
         raise UsageError(
             f"a map of these methods cannot vary {name!r}; it can vary {join_with_and([*allowed, *NETWORK])}."
         )
+    is_real = any(get_type_hints(entry.method.hyper).get(name) is float for entry in entries)
+    if is_real and isinstance(given, str) and (typed := re.fullmatch(r"0,([2-9]|\d\d+)", given.strip())):
+        raise UsageError(f"cannot read {name} {given!r}; write 0.{typed[1]} for one value, or 0|{typed[1]} for two.")
     return sorted({int(value) if value % 1 == 0 else value for value in as_numbers(given, name)})
 
 
@@ -109,4 +114,6 @@ def fix_at_cell(entry: Entry, cell: Cell) -> Entry:
     if not values:
         return entry
     checked = read_entry((entry.method, {**entry.hyper, **entry.lists, **values}))
+    delay = 0 if entry.is_asynchronous else checked.hyper.get(DELAY, 0)
+    require_an_exchange(checked.label, checked.hyper.get(entry.round_length or "", 1), delay)
     return replace(entry, hyper=checked.hyper, buffers=entry.buffers or checked.buffers)

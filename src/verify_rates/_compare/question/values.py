@@ -10,7 +10,9 @@ import numpy as np
 
 from verify_rates._arguments.values import number
 from verify_rates.errors import UsageError, real
-from verify_rates.solvers._specs import comma_parts
+from verify_rates.solvers._value_lists import read_list
+
+MAX_WAIT = 400_000  # steps until the first exchange arrives; no run of a comparison is longer
 
 
 def as_list(given: object) -> list:
@@ -29,15 +31,22 @@ def as_number(value: object, name: str) -> float:
 
 
 def as_numbers(given: object, name: str) -> tuple[float, ...]:
-    """Read one number or a list of them, which may be a text.
+    """Read one number or a list of them.  A text may also be a range.
 
     >>> as_numbers("[0, 1/2]", "beta"), as_numbers("0|0.9", "beta"), as_numbers(3, "H")
     ((0.0, 0.5), (0.0, 0.9), (3.0,))
     """
     if isinstance(given, str):
-        text = given.strip()
-        inside = text[1:-1] if text.startswith("[") and text.endswith("]") else text
-        given = comma_parts(inside.replace("|", ",")) if inside.strip() else []
+        given = read_list(given, name, lambda part: as_number(part, name))
     if not (values := as_list(given)):
         raise UsageError(f"{name} needs a number, or a list of numbers such as [1, 2, 4].")
     return tuple(as_number(value, name) for value in values)
+
+
+def require_an_exchange(label: str, local_steps: float, delay: float) -> None:
+    """Refuse a round or a delay so long that no run would see an exchange arrive."""
+    if local_steps * (1 + delay) > MAX_WAIT:
+        raise UsageError(
+            f"{label} completes no communication round within the {MAX_WAIT:,} steps of a run; "
+            "take fewer local steps or a shorter delay."
+        )

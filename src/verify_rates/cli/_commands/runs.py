@@ -32,6 +32,7 @@ from verify_rates.cli._common.quantity_options import Measured
 from verify_rates.cli._common.status_line import doing
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError, found
+from verify_rates.solvers._value_lists import split_list
 from verify_rates.theory._notation.result_base import ROOM, of_measure
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
@@ -127,7 +128,7 @@ def simulate(
     modules = load_all(files)
     details = given.pop("details")
     x, network = _axis(x, {name: given.pop(name) for name in NETWORK}, plot)
-    horizons = [COUNT.convert(steps, None, None) for steps in worst_cases.split(",")] if worst_cases else []
+    horizons = [COUNT.convert(steps, None, None) for steps in split_list(worst_cases or "", "--worst-cases")]
     if claim:
         catalogue = claims(*modules)
         claim = catalogue[found(claim, catalogue, "claim")]

@@ -91,7 +91,7 @@ def sweep(
     Example: sweep ef_sgd gamma=0.1:2:20 delta=0.1,0.5 --steps 3 --out results.csv --plot map.png
 
     A KEY is a parameter of the method or an option of the analysis. Its values are LOW:HIGH:COUNT, LOW:HIGH:COUNT:log,
-    or a list with commas. Finished points are kept, so the same command continues a stopped sweep.
+    or a list with commas or bars. Finished points are kept, so the same command continues a stopped sweep.
 
     Exits with 4 if a point was refused or the solver failed there.
     """

@@ -1,0 +1,71 @@
+"""Every quantity takes the same lists and ranges, and none is read as other values than were meant."""
+
+import pytest
+
+import verify_rates as vr
+from verify_rates._compare.question.entries import read_entry
+from verify_rates._compare.question.grid import read_grid
+from verify_rates._compare.question.values import MAX_WAIT
+from verify_rates._compare.runs.runner import MAX_STEPS
+from verify_rates._sweeps import axes_of, axis
+from verify_rates.solvers.method import get_method
+
+
+def of_a_map(name, text):
+    return read_grid({name: text}, [read_entry("dd_ef_sgd"), read_entry("slowmo")]).over[name]
+
+
+@pytest.mark.parametrize("form", ["{},{},{}", "{2},{1},{0}", "{}|{}|{}", "[{}, {}, {}]", "{0}:{2}:3", "{2}:{0}:3:log"])
+@pytest.mark.parametrize(
+    ("name", "typed", "meant"),
+    [
+        ("tau", "1 2 4", [1, 2, 4]),
+        ("beta", "0.2 0.4 0.8", [0.2, 0.4, 0.8]),
+        ("delta", "1e-2 1e-1 1", [0.01, 0.1, 1]),
+        ("delta", "25% 50% 100%", [0.25, 0.5, 1]),
+        ("latency", "10ms 100ms 1s", [0.01, 0.1, 1]),
+        ("bandwidth", "10Mbit/s 100Mbit/s 1Gbit/s", [1e7, 1e8, 1e9]),
+    ],
+)
+def test_every_quantity_takes_every_form(name, typed, meant, form):
+    assert of_a_map(name, form.format(*typed.split())) == meant
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "says"),
+    [
+        ("latency", "10|100|1000ms", "as 100ms"),
+        ("latency", "0.5,2.5ms", "as 0.5ms"),
+        ("bandwidth", "1:100Gbit/s:3", "as 1Gbit/s"),
+        ("delta", "1|10%", "as 1%"),
+        ("latency", "1,5s", "decimals with a point"),
+        ("latency", "1,5", "decimals with a point"),
+        ("beta", "0,5|0,9", "decimals with a point"),
+        ("beta", "0,9", "0.9 for one value"),
+        ("H", "1,000", "cannot read H"),
+        ("tau", "0:8:3", ":lin"),
+        ("tau", "1:8:nan", "integer count"),
+        ("tau", "[]", "needs a number"),
+    ],
+)
+def test_an_ambiguous_list_is_refused(name, text, says):
+    with pytest.raises(vr.UsageError, match=says):
+        of_a_map(name, text)
+
+
+def test_a_list_with_one_meaning_is_read():
+    assert of_a_map("latency", "0|1,5ms|0.5|1s") == [0, 0.0015, 0.5, 1]
+
+
+def test_a_sweep_keeps_its_linear_ranges_schedules_and_weights():
+    grid = {"gamma": "[1,0.5],[1,1]", "H": "[1,2]", "mu": "0|0.1", "steps": "2:8:3"}
+    axes = axes_of(get_method("local_sgd"), "worst-case", grid, {})
+    assert axes == {"gamma": ["[1,0.5]", "[1,1]"], "H": [1, 2], "mu": [0, 0.1], "steps": [2, 5, 8]}
+    assert axis("weights", "1|2,equal") == ["1|2", "equal"]
+
+
+@pytest.mark.parametrize(("method", "name"), [("local_sgd", "H"), ("delayed_sgd", "tau")])
+def test_a_cell_without_an_exchange_is_refused(method, name):
+    assert MAX_WAIT == MAX_STEPS
+    with pytest.raises(vr.UsageError, match="no communication round"):
+        vr.compare(method, over={name: "1|1e9"}, problem="quadratic(d=20)", predict_only=True, jobs=1)
