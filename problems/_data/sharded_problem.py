@@ -12,6 +12,7 @@ from typing import Any, ClassVar
 
 import numpy as np
 
+from verify_rates._support.folders import without_folders
 from verify_rates._support.limits import require_memory
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.clients import NEEDS_CLIENTS, held_by, rows_of_workers
@@ -127,7 +128,7 @@ class Sharded(Family):
         require_memory(8 * _VECTORS * self.d, job, "number its columns without gaps")
         self.offsets = np.concatenate([[0], np.cumsum([len(part) for part in parts])])
         self._weigh()
-        self._in_words = self._what_was_read(found, len(keep))
+        self._in_words = without_folders(self._what_was_read(found, len(keep)))
         self._prepare()
 
     def _weigh(self) -> None:

@@ -37,6 +37,7 @@ from verify_rates._pages.methods import code_of, rule_of
 from verify_rates._pages.theorem_report import write_overview, write_statement
 from verify_rates._pages.worker_sampling import draws_workers, means_are_sampled, samples_by_p, sampling
 from verify_rates._plots.canvas import new_figure
+from verify_rates._support.folders import without_folders
 from verify_rates._support.plain_data import no_formula
 from verify_rates.checks._attacks.orders import at_its_strictest
 from verify_rates.checks._base.ignored_symbols import letters_in_texts
@@ -390,7 +391,7 @@ def _script(r: Result) -> str:
 def _replay(r: Result, files: str) -> str:
     """The witness itself.  It replays alone if it can state its claim."""
     content = stored_with_claim(r.claim, r.witness or {})
-    link = _link("Save the witness", "witness.json", "application/json", json.dumps(content))
+    link = _link("Save the witness", "witness.json", "application/json", json.dumps(without_folders(content)))
     if "stated" in content or r.claim.id in claims():
         files = ""
     elif not files:

@@ -23,6 +23,7 @@ from matplotlib.figure import Figure
 from matplotlib.typing import ColorType
 
 from verify_rates._plots import style_overrides, venue_styles
+from verify_rates._support.folders import without_folders
 from verify_rates._support.plain_data import plain
 from verify_rates._support.views import _Style
 from verify_rates.errors import UsageError, found
@@ -206,5 +207,5 @@ def save(figure: Figure, path: str | Path | None, about: object, series: Sequenc
     if path is None:
         return
     field = NOTE_FIELDS.get(Path(path).suffix.lower())
-    metadata = {field: json.dumps(plain(about))} if field else None
+    metadata = {field: json.dumps(without_folders(plain(about)))} if field else None
     figure.savefig(path, dpi=FILE_DPI, metadata=metadata)

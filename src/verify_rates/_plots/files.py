@@ -5,13 +5,14 @@ from __future__ import annotations
 import importlib.metadata
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
 from verify_rates._plots import comparison, data
 from verify_rates._plots.data import Frame
+from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain
 from verify_rates._support.progress import doing, shown
@@ -216,6 +217,7 @@ def figures(
 
 def write(frame: Frame, folder: Path, venue: str = "neurips", **look: object) -> tuple[Path, ...]:
     """Draw one frame, write PDF, PNG and JSON, and return their paths."""
+    frame = replace(frame, parameters=without_folders(frame.parameters))
     recipe = FIGURES[frame.name]
     settings = figure_plots.style(venue, recipe.wide, recipe.height)
     if look.get("width") is not None:

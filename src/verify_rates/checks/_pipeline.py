@@ -106,6 +106,7 @@ def check(
     seed : the seed of all runs and searches.
     jobs : the number of processes; by default one for each processor.
     scheduler : address of a dask cluster that checks the claims instead.  An attack still runs on this machine.
+        It is refused for a :func:`theorem`.
     fresh : compute again what an earlier check of the same code, claim and data has stored.
     progress : called with ``{"event": "started"|"finished", "id": ..., "done": ..., "total": ..., "result": ...}``.
         A theorem sends ``{"event": "refuted", "id": ..., "message": ...}`` as soon as a statement fails.
@@ -139,6 +140,8 @@ def check(
     file_names = [str(file) for file in files]
     asked = [globs] if isinstance(globs, (str, Claim)) or callable(globs) else list(globs)
     theorems, wanted = split_off_theorems(asked, file_names)
+    if theorems and scheduler:
+        raise UsageError(f"a cluster checks only claims; check the function {theorems[0].name} without a scheduler.")
     theorems = apply_options(theorems, suite, attack, fix)
     patterns = [entry for entry in wanted if not isinstance(entry, Claim)]
     selected = select(patterns, file_names) if patterns or not asked else {}

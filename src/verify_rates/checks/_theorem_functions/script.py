@@ -11,6 +11,7 @@ from types import FunctionType, ModuleType
 
 import numpy as np
 
+from verify_rates._support.folders import without_folders
 from verify_rates.checks._theorem_functions import playback
 from verify_rates.checks._theorem_functions.execution import functions
 from verify_rates.checks._theorem_functions.execution.functions import Box, Curve, Function
@@ -95,7 +96,7 @@ def write_script(theorem: Theorem, name: str, violation: Violation) -> str:
     header = [f"A counterexample to {name} ({violation.evidence}).", *write_choices(violation.values)]
     copier = _Copier()
     copier.define(theorem.name, theorem.function)
-    return SCRIPT.format(
+    script = SCRIPT.format(
         header="\n".join(f"# {line}" for text in header for line in textwrap.wrap(repr(text)[1:-1], 116)),
         code="\n\n\n".join(filter(None, ["\n".join(sorted(copier.imports)), *copier.definitions])),
         shared="\n".join(f"        {answer}," for answer in records[0][:shared]),
@@ -109,6 +110,7 @@ def write_script(theorem: Theorem, name: str, violation: Violation) -> str:
         tools=textwrap.indent("".join(map(_read_body, (functions, playback))), "    "),
         bindings=textwrap.indent("\n".join(copier.bindings), "    "),
     )
+    return without_folders(script)
 
 
 def _read_body(module: ModuleType) -> str:

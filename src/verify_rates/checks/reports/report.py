@@ -12,6 +12,7 @@ from importlib import resources
 from pathlib import Path
 
 from verify_rates._support import views
+from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import answer_first, plain
 from verify_rates._support.screen import wrapped
@@ -158,7 +159,7 @@ class Report:
 
     def to_json(self) -> Json:
         """The report as JSON data, as :func:`schema` describes it."""
-        return {
+        content = {
             "schema_version": SCHEMA_VERSION,
             "versions": dict(versions()),
             "suite": self.settings.get("suite", "quick"),
@@ -175,6 +176,7 @@ class Report:
             "exit_code": self.exit_code,
             "claims": [result.to_json() for result in self],
         }
+        return without_folders(content)
 
     to_dict = to_json
 
@@ -464,14 +466,14 @@ def schema() -> Json:
 
 
 def save_text(path: str | Path, text: str) -> Path:
-    """Write a file the user named; UsageError where its folder does not exist or it cannot be written."""
+    """Write a file for others, without this machine's folders.  Raises UsageError if it cannot be written."""
     path = Path(path)
     if not path.parent.is_dir():
         raise UsageError(f"cannot write {str(path)!r}: the folder {str(path.parent)!r} does not exist.")
     if path.is_dir():
         raise UsageError(f"cannot write {str(path)!r}: it is a folder; give the name of a file.")
     try:
-        write_atomically(path, text)
+        write_atomically(path, without_folders(text))
     except OSError as error:
         raise UsageError(f"cannot write {str(path)!r}: {error.strerror or error}.") from None
     return path

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import math
+import os
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from types import FunctionType
 from typing import Any
 
+from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import plain
 from verify_rates.checks._base.declaration_checks import Broken
@@ -33,6 +35,8 @@ with later():
     from verify_rates.checks._by_worst_case.exact_evidence import check_worst_case, replay_instance
     from verify_rates.checks._theorem_functions.witness import repeat_witness
     from verify_rates.checks.reports._counterexamples.claim_data import claim_of, stated
+    from verify_rates.problems._data import datasets
+    from verify_rates.solvers._data_paths import paths_in
 
 VERSION = 2  # of the content of a witness file
 # The release refuted these by misreading their sources.  Its witnesses are about the old readings.
@@ -170,6 +174,7 @@ def replay(witness: Point | str | Path, claim: Claim | Theorem | None = None) ->
         return _replay_statement(content, claim)
     is_stated = claim is None and content["claim"] not in _known_claims()
     claim = claim or _claim_of(content)
+    content = _with_local_data(content, claim, Path(witness).parent if isinstance(witness, (str, Path)) else Path())
     try:
         return replace(_replayed(content, claim), stated=_quoted(claim) if is_stated else "")
     except UsageError:
@@ -178,6 +183,18 @@ def replay(witness: Point | str | Path, claim: Claim | Theorem | None = None) ->
         raise UsageError(
             f"{claim.id} was corrected after this witness was written; 'verify-rates show {claim.id}' says what holds."
         ) from None
+
+
+def _with_local_data(witness: Json, claim: Claim, folder: Path) -> Json:
+    """A witness names its data without their folder.  They may be those of the claim's run, or lie beside it."""
+    match witness.get("point"):
+        case {"problem": {"data": data}} as point if not (isinstance(data, str) and data in datasets.EMBEDDED):
+            problems = [plain(dict(run.get("problem", {}))) for run in claim.runs]
+            local = [problem for problem in problems if without_folders(problem) == point["problem"]]
+            if isinstance(data, str) and any(map(os.path.exists, paths_in(str(folder / data)))):
+                local.insert(0, point["problem"] | {"data": str(folder / data)})
+            return witness | {"point": {**point, "problem": local[0]}} if local else witness
+    return witness
 
 
 def _replay_statement(witness: Json, given: Claim | Theorem | None) -> Replay:

@@ -11,6 +11,7 @@ import shutil
 import sys
 import warnings
 from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -18,6 +19,7 @@ from typing import Any
 import click
 
 from verify_rates._arguments.userfile import load_all, measure
+from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import answer_first, plain
 from verify_rates._support.screen import in_columns
@@ -90,7 +92,9 @@ NO_PROOF = "No such proof was found, which refutes nothing. The verdict stands."
 @click.option("--junit", type=OUTPUT, metavar="FILE", help="Write the report as JUnit XML, a testcase per claim.")
 @click.option("--seed", type=NATURAL, default=0, show_default=True, help="Seed of every random draw.")
 @click.option("--jobs", type=COUNT, help="Processes at once (default: all processors).")
-@click.option("--scheduler", metavar="ADDRESS", help="Let this dask cluster check the claims.")
+@click.option(
+    "--scheduler", metavar="ADDRESS", help="Let this dask cluster check the claims; not for theorem functions."
+)
 @click.option(
     "--strict", is_flag=True, help="Inconclusive verdicts and warnings exit with 1 (not-checkable claims never do)."
 )
@@ -234,13 +238,17 @@ def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str], shown
         if r.verdict is Verdict.REFUTED and r.witness:
             path = Path(folder) / f"{_file_name(r.claim.id)}.json" if folder else _kept(r.claim.id)
             source = owners.get(r.witness.get("theorem", r.claim.id), "")
-            made = witness.stored_with_claim(r.claim, r.witness, source)
+            content = plain(witness.stored_with_claim(r.claim, r.witness, Path(source).name if folder else source))
+            shared = without_folders(content) if folder else content
+            if shared != content:
+                with suppress(OSError):  # with this copy, `replay` finds the data on this machine
+                    write_atomically(_kept(r.claim.id), json.dumps(content))
             try:
-                write_atomically(path, json.dumps(plain(made), indent=1) + "\n")
+                write_atomically(path, json.dumps(shared, indent=1) + "\n")
                 remark = _keep_script(r, path.with_suffix(".counterexample.py")) if folder else ""
             except OSError as e:
                 raise UsageError(f"cannot write the witness {str(path)!r}: {e.strerror or e}.") from None
-            given = f" --from {shlex.quote(source)}" if source and "stated" not in made else ""
+            given = f" --from {shlex.quote(source)}" if source and "stated" not in content else ""
             command = f"verify-rates replay {shlex.quote(str(path if folder else r.claim.id))}{given}"
             told.append(f"{remark}{r.claim.id} is refuted; replay it with: {command}")
     for line in told[:shown]:
@@ -278,7 +286,7 @@ def replay(file, files, as_json):
     """Run the witness of a refuted claim again, or an instance written by worst-case.
 
     CLAIM is the id of a refuted claim, for example tmm.docstring.
-    Give --from for a claim, method or measure of your own.
+    Give --from for a claim, method or measure of your own. If the witness names a data file, put it beside the witness.
     The exit code is 0 if the run reaches the stored value and still refutes the claim, and 1 otherwise.
     """
     modules = load_all(files)
@@ -288,7 +296,7 @@ def replay(file, files, as_json):
     made = None if by_id else read(file)
     if isinstance(made, dict) and "statement" in made:
         return _replay_instance(made, modules, as_json)
-    found = _replay_claim(file, files) if by_id else witness.replay(file)
+    found = _replay_claim(file, files) if by_id else witness.replay(_find_original(file, made))
     if as_json:
         print_json(found.to_json())
     else:
@@ -296,6 +304,16 @@ def replay(file, files, as_json):
         if not by_id:
             say(f"The counterexample and its parameters are in {file}.")
     return 0 if found.reproduced and found.factor == 1 else 1
+
+
+def _find_original(file: str, content: object) -> str | Path:
+    """Return this machine's copy of a witness, which has the folder of its data; or else the file itself."""
+    if isinstance(content, dict):
+        with suppress(UsageError):
+            path = _kept(str(content.get("claim")))
+            if (original := read(path)) != content and without_folders(original) == content:
+                return path
+    return file
 
 
 def _replay_claim(name: str, files: Sequence[str]) -> Any:

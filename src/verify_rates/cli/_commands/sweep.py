@@ -12,6 +12,7 @@ import click
 
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import split
+from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import answer_first
 from verify_rates.cli._common.options import AS_JSON, COUNT, FROM, OUTPUT, PAIRS, PICTURE
@@ -109,9 +110,9 @@ def sweep(
         sweeps.optional("pyarrow", "tables")
     rows = sweeps.rows_of(method, axes, measure=measure, jobs=jobs, scheduler=scheduler, progress=doing)
     if out:
-        _write(rows, out)
+        _write(without_folders(rows), out)
     if plot:
-        draw_sweep(rows, varied, f"{method}: {measure}", plot)
+        draw_sweep(rows, without_folders(varied), f"{method}: {measure}", plot)
     if as_json:
         print_json(rows)
     elif out:

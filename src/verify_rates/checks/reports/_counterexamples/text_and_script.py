@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from verify_rates._support.folders import without_folders
 from verify_rates._support.significant_digits import count_in_words, rounded
 from verify_rates.checks._base.arithmetic import formula
 from verify_rates.checks._base.ignored_symbols import letters_in_texts
@@ -110,7 +111,7 @@ def in_words(claim: Claim, witness: Json) -> str:
     trials = witness.get("trials", 1)
     sample = f" (the mean of {trials} runs)" if trials > 1 else ""
     return (
-        f"Take {example.problem}. Run {example.method.name}{hyper and ' with '}{hyper}. "
+        f"Take {without_folders(example.problem)}. Run {example.method.name}{hyper and ' with '}{hyper}. "
         f"After {count_in_words(example.steps)} step{'s' * (example.steps > 1)} the left side is {value}{sample}, "
         f"and the bound is {bound}{' for ' * bool(letters)}{', '.join(letters)}."
     ) + "".join((*_of_each_worker(claim, example), *_assumptions(claim, example)))
