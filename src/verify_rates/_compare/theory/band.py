@@ -1,4 +1,4 @@
-"""Add the worst case and its verdict to the measured results of one method on one problem.
+"""Add the worst case and its verdict to the simulated results of one method on one problem.
 
 On each network the worst case is a band of seconds.  Its lower edge is what an explicit hard function forces.  Its
 upper edge is what a bound promises at its own best settings and step size.  That bound is a theorem or claim for all
@@ -32,10 +32,6 @@ from verify_rates.theory._time_complexity.law import Law
 FITTED = (
     "A theorem's time comes from its proof, solved again and checked for the chosen values. "
     "That gives smaller constants than the theorem states, and may allow a longer step"
-)
-UNFITTED = (
-    "The proved times have the constants of a theorem for all parameters. "
-    "The option rates proves each cell by itself, which is slower and can be much sharper"
 )
 
 
@@ -112,8 +108,6 @@ class Band:
             return
         if self._worst_case.has_fitted_constants:
             yield FITTED
-        elif plan.is_map and not plan.rates:
-            yield UNFITTED
         if differences := self._differences_from_runs(self._bounded.formula):
             title = self._experiment.entry.title
             yield f"The bound of {title} is taken with {join_with_and(differences)}, which its runs need not have"

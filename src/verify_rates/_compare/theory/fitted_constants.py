@@ -113,9 +113,6 @@ class Fitter:
     @classmethod
     def of(cls, bounded: BoundedMethod, eps: float) -> Fitter | None:
         """Return the fitter; None for a claim, and for a theorem with a threshold or a free weight."""
-        plan = bounded.experiment.plan
-        if plan.is_map and not plan.rates:  # a fit takes several times as long as the runs of a cell
-            return None
         theorem = bounded.formula.theorem if bounded.formula else None
         if not theorem or theorem.said.scale:  # the name of its clipping threshold or its free weight
             return None
