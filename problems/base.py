@@ -116,6 +116,8 @@ class Problem(abc.ABC):
 
     @one_thread()
     def __post_init__(self) -> None:
+        if vars(self).get("shards") == "iid":  # records and digests keep one name for this split
+            vars(self)["shards"] = "homogeneous"
         self._read()
         self.n = number("n", self.n, 1, whole=True)
         self._check_noise()

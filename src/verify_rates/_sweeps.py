@@ -26,6 +26,7 @@ from verify_rates.checks._processes import DIFFERS, KILLED, optional
 from verify_rates.checks.reports._store import self_contained
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
 from verify_rates.solvers._caching.result_cache import Kept
+from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._specs import comma_parts, option
 from verify_rates.solvers._value_lists import read_range, split_list
 from verify_rates.solvers.method import Method, get_method, methods
@@ -151,7 +152,7 @@ def axes_of(method: Method, measure: str, grid: Mapping[str, Any], fixed: Mappin
             f"{min(both)} is both an option of {measure} and a parameter of {method.name}; rename the parameter."
         )
     reals = {name for name, kind in get_type_hints(method.hyper).items() if kind is not int}
-    axes = {name: axis(name, values, name in reals) for name, values in {**grid, **fixed}.items()}
+    axes = {name: axis(name, values, name in reals) for name, values in with_gamma(method, {**grid, **fixed}).items()}
     for name in axes:
         if name not in (known := (*method.hyper._fields, *takes, "workers")):
             raise nearest(name, known, f"parameter of {measure} {method.name}")

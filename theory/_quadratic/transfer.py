@@ -21,6 +21,7 @@ import sympy as sp
 
 from verify_rates._support.plain_data import Plain
 from verify_rates.errors import Unsupported, UsageError, nearest
+from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._method_snapshot import Kept
 from verify_rates.solvers._step_inspection import check_kinds, instead_of_repeating
 from verify_rates.solvers.method import Method, at, get_method
@@ -398,7 +399,7 @@ def quadratic(
     (gamma*lam + 2*z)*(gamma*lam + z - 1)/2
     """
     read = get_method(method)
-    h = _hypers(read, {**(hyper or {}), **values})
+    h = _hypers(read, with_gamma(read, {**(hyper or {}), **values}))
     plain = _with_numbers(h)
     check_kinds(read, plain, symbols=True)
     period = max(1, int(read.rounds(at(plain, 0))))

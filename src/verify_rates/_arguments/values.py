@@ -18,10 +18,11 @@ from verify_rates._support.ignored_warning import Default
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import shown
 from verify_rates.errors import Nonlinear, UnknownArgument, UsageError, nearest
+from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._specs import comma_parts, option
 from verify_rates.solvers._sums import SMOOTH_CONVEX, objective_of, require_names
 from verify_rates.solvers._value_lists import split_list
-from verify_rates.solvers.method import get_method
+from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._symbolic.assumptions.table import TABLE, Written
 
 if TYPE_CHECKING:
@@ -238,6 +239,7 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             if "n" in given:
                 raise UsageError("workers and n say the same thing; give one of them.")
             given["n"] = given.pop("workers")
+        _read_learning_rate(given)
         as_typed = given
         given = {name: float(value) if isinstance(value, Default) else value for name, value in given.items()}
         known = letters(given)
@@ -267,6 +269,18 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
     read.__doc__ = with_parameters(function.__doc__, {name: _SPELLINGS[name] for name in added})
     read.__module__ = "verify_rates"  # where it is found again, as by pickle
     return read
+
+
+def _read_learning_rate(given: dict[str, object]) -> None:
+    """Rename ``lr`` in place, among the hyper-parameters and among the names that are tuned."""
+    method = given.get("method")
+    if not isinstance(method, str | Method):
+        return
+    if (over := given.get("over")) == "lr" or (isinstance(over, list | tuple) and "lr" in over):
+        given["over"] = dict.fromkeys(over if isinstance(over, list | tuple) else ["lr"])
+    for argument in ("hyper", "over"):
+        if isinstance(values := given.get(argument), Mapping):
+            given[argument] = with_gamma(method, values)
 
 
 def _with_spellings(own: Signature, letters: object) -> Signature:
@@ -459,7 +473,7 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
         no_hyper
         and isinstance(problem, Mapping)
         and problem
-        and set(problem) <= set(get_method(given["method"]).hyper._fields)
+        and set(problem) <= {"lr", *get_method(given["method"]).hyper._fields}
     ):
         raise UsageError(
             "the problem comes before the hyper-parameters; write simulate(method, problem, hyper, steps=...)."
@@ -547,7 +561,7 @@ def without_constants(given: Mapping[str, Any]) -> dict[str, Any]:
     return {
         k: v
         for k, v in given.items()
-        if not (k == "gamma" and isinstance(v, str) and set(re.findall(r"\w+", v)) & set(PROBLEM))
+        if not (k in ("gamma", "lr") and isinstance(v, str) and set(re.findall(r"\w+", v)) & set(PROBLEM))
     }
 
 

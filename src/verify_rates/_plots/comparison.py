@@ -29,6 +29,7 @@ from verify_rates._plots.data import Frame
 from verify_rates._runs import problem_facts
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem
+from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import Method, _BuiltIn, _NameOf, get_method
@@ -234,7 +235,7 @@ def compared(spec: str | Method, label: str | None = None) -> Entry:
     if unnamed:
         raise UsageError(f"{spec!r} takes key=value pairs, as in local_sgd(H=8).")
     entry = Entry(label=label or _label(name, texts), method=name, hyper={})
-    for key, text in texts.items():
+    for key, text in with_gamma(name, texts).items():
         if key in ("compressor", "topology", "collective", "gamma"):
             entry.update(cast(Entry, {key: text}))
         elif _is_list(text):

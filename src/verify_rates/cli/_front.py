@@ -157,7 +157,7 @@ class Command(click.Command):
 
 def _is_hyper(name: str) -> bool:
     """Whether some method has a hyper-parameter of that name."""
-    return any(name in m.hyper._fields for m in methods().values())
+    return name == "lr" or any(name in m.hyper._fields for m in methods().values())
 
 
 def _write_any_sign() -> None:
