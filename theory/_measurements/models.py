@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 from verify_rates._support.plain_data import Plain
@@ -44,6 +44,7 @@ class Model(Plain):
     names: tuple[str, ...]
     bytes: tuple[int, ...]
     frozen: tuple[str, ...] = ()  # tensors of the file that have no gradient, and are left out
+    shapes: tuple[tuple[int, ...], ...] = field(default=(), compare=False, repr=False)  # if the file has them
 
     @property
     def total(self) -> int:
@@ -105,8 +106,8 @@ def read_model(path: str | Path) -> Model:
     """
     file = read_text(path, "list of tensors")
     found: dict[str, int] = {}
-    frozen = []
-    for line, name, size, is_trained in _tensors(file):
+    frozen, shapes = [], []
+    for line, name, size, is_trained, shape in _tensors(file):
         if not is_trained:
             frozen.append(name)
             continue
@@ -115,15 +116,18 @@ def read_model(path: str | Path) -> Model:
         if not name or name in found:
             raise file.fault(line, f"every tensor needs a name of its own, not {name!r}.")
         found[name] = int(size)
+        if shape and size:
+            shapes.append(tuple(map(int, re.findall(r"\d+", shape))))
     if frozen and not found:
         raise UsageError(f"all tensors of {file.path} are frozen, so no gradient is sent; mark those that are trained.")
     if not found:
         raise no_table(file, (NAME, BYTES), ", or lines such as 'fc.weight (1000, 2048)'")
-    return Model(tuple(found), tuple(found.values()), tuple(frozen))
+    has_all_shapes = len(shapes) == sum(map(bool, found.values())) and all(map(all, shapes))
+    return Model(tuple(found), tuple(found.values()), tuple(frozen), tuple(shapes) if has_all_shapes else ())
 
 
-def _tensors(file: Text) -> Iterator[tuple[int, str, float, bool]]:
-    """Line, name, bytes, and whether it has a gradient."""
+def _tensors(file: Text) -> Iterator[tuple[int, str, float, bool, str]]:
+    """Line, name, bytes, whether it has a gradient, and its shape if the file has one."""
     lines = [
         (k, text) for k, text in file.lines() if not re.match(r"#|[-=,;]+$|(total|trainable)[ :]", text, re.IGNORECASE)
     ]
@@ -134,20 +138,22 @@ def _tensors(file: Text) -> Iterator[tuple[int, str, float, bool]]:
             if found:
                 rest = found["rest"] or ""
                 size = _numbers(file, line, found["shape"]) * _width(file, line, rest)
-                yield line, found["name"], size, _is_trained(file, line, rest, title)
+                yield line, found["name"], size, _is_trained(file, line, rest, title), found["shape"]
             elif line > lines[0][0] or re.search(r"\d", text):  # else a title
                 raise file.fault(
                     line, f"expected a name and a shape, such as 'fc.weight (1000, 2048)', not {text[:60]!r}."
                 )
         return
     for column in (BYTES, COUNT, SHAPE):
-        if table := find_table(file, (NAME, column, DTYPE, _TRAINED)):
+        optional = [] if column is SHAPE else [SHAPE._replace(needed=False)]
+        if table := find_table(file, (NAME, column, *optional, DTYPE, _TRAINED)):
             if table.headers[column.name].lower() == "size":
                 raise UsageError(f"{file.path}: the column 'size' can count bytes or numbers; call it bytes or numel.")
             for line, row in table.rows:
                 size = _numbers(file, line, row["shape"]) if column is SHAPE else row[column.name]
                 size = size if column is BYTES else size * _width(file, line, row.get("dtype", ""))
-                yield line, row["name"], size, _says_trained(file, line, row, table.headers)
+                shape = row["shape"] if _SHAPE.fullmatch(row.get("shape", "")) else ""
+                yield line, row["name"], size, _says_trained(file, line, row, table.headers), shape
             return
 
 

@@ -60,6 +60,7 @@ from verify_rates.theory._planning.utilisation import Utilisation, utilisation
 from verify_rates.theory._timeline.arguments import LinkValue, Size
 from verify_rates.theory._timeline.exchange import spelled
 from verify_rates.theory._timeline.question import USUAL_COLLECTIVE
+from verify_rates.theory._timeline.transports import GLOO
 
 with later():  # the network's table does not wait for the prover
     from verify_rates.theory._lyapunov.long_rounds import long_bounds
@@ -253,8 +254,9 @@ def _network(
     link = {name: value for name, value in (("latency", latency), ("bandwidth", bandwidth)) if value is not None}
     notes = []
     if places:
-        algorithm, _ = spelled(collective)
-        has_own_links = len(places.names) == n and not algorithm.hubs and "per_node" not in algorithm.options
+        algorithm = None if collective == GLOO else spelled(collective)[0]
+        takes_tables = algorithm is not None and not algorithm.hubs and "per_node" not in algorithm.options
+        has_own_links = len(places.names) == n and takes_tables
         of_places = places.tables() if has_own_links else places.slowest()
         for name in sorted(link.keys() & of_places.keys()):
             raise UsageError(f"the places have their own {name}; leave it out.")

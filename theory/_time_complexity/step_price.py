@@ -12,12 +12,14 @@ import copy
 import inspect
 import math
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import Any
 
 import numpy as np
 from numpy.typing import ArrayLike
 
+from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import Unsupported, UsageError, nearest
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tracing.graph import Hyper
@@ -25,19 +27,22 @@ from verify_rates.solvers.method import Method, _BuiltIn, at, get_method
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.theory._notation import units
 from verify_rates.theory._timeline.coins import expected_time
-from verify_rates.theory._timeline.exchange import too_long
+from verify_rates.theory._timeline.encoding import without_time
+from verify_rates.theory._timeline.exchange import table, too_long, workers_of_a_region
 from verify_rates.theory._timeline.line import timeline
 from verify_rates.theory._timeline.question import _BACKWARD, Question, _changing, asked
 from verify_rates.theory._timeline.random_pace import RandomTimes
 from verify_rates.theory._timeline.symbolic_round import BASE, LetteredRound, lettered_round
 from verify_rates.theory._timeline.symbolic_timeline import SHARE, TimeLineInLetters, entries_of, in_letters
 from verify_rates.theory._timeline.tasks.periods import constants, words_used
+from verify_rates.theory._timeline.transports import DIRECT, TRANSPORTS
 from verify_rates.theory._timeline.warm_up import seconds_by_step, warm_up_of
 
 NEEDED = ("compute", "latency", "bandwidth", "size")
 ARGUMENTS = inspect.signature(timeline).parameters.keys() - {"method", "hyper", "steps"}
 ROUNDING = 1e-12  # relative, of a share that was computed as k/d
 WORTH_A_NOTE = 2  # the factor by which a default may differ from that of ``compare`` without a word
+OTHER_PRICE = 1.25  # the factor from which an answer names the price of a real exchange
 Messages = Callable[[int, float], str | Compressor | None]  # by the entries and the share; None sends whole vectors
 
 
@@ -104,8 +109,8 @@ class Network:
     @property
     def has_many_transfers(self) -> bool:
         """Whether its collective takes seconds to time, for each size of a message."""
-        carried = asked(_BuiltIn("gd"), **self.given).carried
-        return carried is not None and too_long(carried.transfers)
+        question = asked(_BuiltIn("gd"), **self.given)
+        return question.carried is not None and not question.costs.transport and too_long(question.carried.transfers)
 
     @property
     def draws_graphs(self) -> bool:
@@ -172,6 +177,32 @@ class Network:
         usual = self.replace(collective=None).seconds_at(method, hyper)
         return usual if max(usual, seconds) >= WORTH_A_NOTE * min(usual, seconds) > 0 else None
 
+    @property
+    def region(self) -> int:
+        """The workers that share one link to the others."""
+        return workers_of_a_region(self.given.get("collective"))
+
+    def on_transport(self, name: str) -> Network:
+        """A copy with a real exchange.  The direct one ignores regions, so their link carries every pair across it."""
+        other = self.replace(collective=name)
+        if name != DIRECT or self.region == 1:
+            return other
+        n, bandwidth = self.given["n"], table(self.given["bandwidth"], "bandwidth", units.bits_per_second)
+        return other.replace(bandwidth=bandwidth * (n - 1) / (self.region * (n - self.region)))
+
+    def on_real_exchanges(self, price: Callable[[Network], float], subject: str = "A step") -> str:
+        """A sentence on the transports whose price differs much from this network's; empty if none does."""
+        here, others = price(self), []
+        ways = {name: f"--collective {name}" for name in TRANSPORTS}
+        if self.region > 1:
+            ways = {DIRECT: "torch_optimizer, which does not add within a region first"}
+        for name, way in ways.items():
+            with suppress(UsageError, Unsupported):  # as for one worker, or for gloo on a table of links
+                there = here if name == self.given.get("collective") else price(self.on_transport(name))
+                if max(here, there) >= OTHER_PRICE * min(here, there) > 0:
+                    others.append(f"{round_to_digits(there, 3):g} s with {way}")
+        return f"{subject} takes {round_to_digits(here, 3):g} s here, but {' and '.join(others)}." if others else ""
+
     def seconds_by_step(self, method: Method, steady: Mapping[str, float], h: Hyper, steps: int) -> np.ndarray:
         """When the first 0, 1, 2, ... steps are done.  ``h`` has a warm-up, and the ``steady`` settings have none."""
         hyper = {name: value for name, value in steady.items() if name in method.hyper._fields}
@@ -204,7 +235,10 @@ class Network:
 
     def _with_compressor(self, compressor: str | Compressor | None) -> dict[str, Any]:
         value_bits = self.given.get("value_bits") if compressor else None
-        return self.given | {"compressor": compressor, "bytes_share": None, "value_bits": value_bits}
+        given = self.given | {"compressor": compressor, "bytes_share": None, "value_bits": value_bits}
+        if compressor is None and "encode" in given:
+            given["encode"] = without_time(given["encode"])
+        return given
 
 
 def sparse_message(name: str, entries: int, share: float) -> str | None:
@@ -266,7 +300,7 @@ class _Paced:
 
     def round(self, question: Question, letters: tuple[str, ...]) -> LetteredRound | None:
         """None if it has no form in letters."""
-        key = (self.method.step, repr(question.hyper), letters, repr(question.workers))
+        key = (self.method.step, question.method.shapes, repr(question.hyper), letters, repr(question.workers))
         if key not in self.rounds:
             try:
                 self.rounds[key] = lettered_round(question, letters)

@@ -129,8 +129,8 @@ def expected_time(
     method, hyper : a method or its name, and a dictionary of its hyper-parameters.
     seed, steps : the seed and the number of steps, if a simulation is needed.
     compute, latency, bandwidth, size : in seconds, seconds, bit/s and bytes, or as texts such as "50ms" and "400MB".
-    n, link, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled : as for
-        :func:`verify_rates.timeline`.
+    n, link, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled, shapes : as
+        for :func:`verify_rates.timeline`.
 
     Returns
     -------
@@ -220,6 +220,7 @@ def key(state: State) -> Any:
     clocks = [m for v in _values(state.fields) for m in v.ready + v.known] + [
         state.world.free_at[s] for s in sorted(state.world.free_at)
     ]
+    clocks += state.world.under_way
     return state.phase, structure(state.fields), tuple(max(m - now, zero) for m in clocks)
 
 

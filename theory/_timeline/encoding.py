@@ -48,3 +48,12 @@ def in_buckets(encode: Amount, buckets: Buckets) -> InBuckets | None:
         buckets = unnamed[0] if has_unit else read_value("encode", "the number of buckets", unnamed[0], int)
     each, whole = (Fraction(seconds(named.get(key, 0), f"{key} of encode", exact=True)) for key in ("each", "whole"))
     return InBuckets(buckets, each, whole)
+
+
+def without_time(encode: Amount) -> Amount:
+    """The same buckets for whole vectors, which need no compressing.
+
+    >>> without_time("buckets(4, each=1s)"), without_time("5ms")
+    ('buckets(4)', 0.0)
+    """
+    return f"buckets({''.join(split_spec(str(encode), 'encode')[1])})" if in_buckets(encode, 1) else 0.0

@@ -28,6 +28,7 @@ from verify_rates.theory._timeline.tasks.cycles import CycleRatio, cycle_ratio
 from verify_rates.theory._timeline.tasks.periods import MOST_STEPS
 from verify_rates.theory._timeline.tasks.rounds import Task, task_names
 from verify_rates.theory._timeline.tasks.simulate import Cost
+from verify_rates.theory._timeline.transports import GLOO, GLOO_THREADS
 
 if TYPE_CHECKING:
     from sympy import Expr
@@ -80,6 +81,8 @@ class EventGraph:
         number = (
             "" if len(self._sizes) == 1 else f"_{self._sizes.index(self.costs.transfer(load.whole, task.copies)) + 1}"
         )
+        if task.word == "mean" and (times := self.costs.transported(load, arrives)):
+            return [{f"T_tx{number}": copies * (load.part or 1), "lat": latencies} for copies, latencies in times]
         if self.costs.exchange and task.word == "mean":
             return self.costs.exchange_of(load).counts(
                 f"T_tx{number}", f"T_mean{number}", f"lat_mean{number}", arrives, load.part or 1
@@ -140,6 +143,8 @@ class EventGraph:
         waits = any((edges[e][0], edges[e][3]) in self.tasks[edges[e][1]].after for e in found.edges)
         if streams <= {"link", "node"} and (not waits or self.costs.blocking):
             return "link", f"link: a link is never idle ({way}).", rounds
+        if streams == {"link"} and self.costs.transport and self.costs.transport.name == GLOO:
+            return "link", f"link: gloo runs only {GLOO_THREADS} collectives at once ({way}).", rounds
         overlap = f"with {rounds} rounds under way at once" if rounds > 1 else "and this chain repeats every round"
         return "feedback loop", f"feedback loop: each task waits for the one before it ({way}), {overlap}.", rounds
 

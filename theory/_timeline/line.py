@@ -210,8 +210,10 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     topology : the graph of ``gossip``. Without it, every worker has one neighbour.
     n : the number of workers, unless ``topology`` or ``compute`` gives it.  It chooses no collective, whereas the
         command takes a ring among its ``--workers``; ``collective="ring"`` gives that answer.
-    collective : the algorithm of ``mean``, such as "ring" or "tree(chunks=4)"; :func:`verify_rates.collective` lists
-        all. It holds the link until the next collective can start. A FIFO ring holds it for
+    collective : what carries out ``mean``; by default an ideal server that adds.  "direct" is the exchange of
+        ``torch_optimizer``, and "gloo" stands for PyTorch's all_reduce and all_gather.  Or name an algorithm of
+        :func:`verify_rates.collective`, such as "ring" or "tree(chunks=4)".
+        It holds the link until the next collective can start. A FIFO ring holds it for
         ``2(n-1)/n*T_tx + (2n-3)*latency``. If no such time exists, every transfer is its own task. "gossip" and
         "pairwise" carry out the operation ``gossip`` by matchings of the topology.
     buckets : send a gradient in parts while it is computed, as DDP does. Give a number of equal buckets, a list of
@@ -223,6 +225,8 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     sampled : every step draws so many of the n workers.  If the workers are alike, an average involves only these.
         If the step calls ``stale``, a round takes the first so many to finish, and drops updates older than tau.  The
         result is then simulated, and also has their ``mean_age`` and the workers' ``shares``.
+    shapes : those of the model's tensors; by default those of a ``size`` from ``read_model``.  PowerSGD and DeMo then
+        compress each tensor.
     steps : the number of steps that the events show, or that a simulated run has.
 
     Returns
@@ -386,6 +390,7 @@ def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
     has_number = given.get("n") not in (None, 1) and "gossip" not in q.words  # the command then takes a ring
     has_workers = given.get("n") is not None or len(costs.compute) > 1
     lacks_collective = has_workers and not q.carried and any(task.word == "mean" for task in q.tasks)
+    has_server = any(task.word == "broadcast" for task in q.tasks)  # which no ring can replace
     notes = {
         "the compressor has no effect: the method compresses nothing.": said and not compresses,
         "no compressor and no bytes_share: whole vectors are sent.": compresses and not said,
@@ -393,7 +398,7 @@ def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
         "latency, bandwidth and size have no effect: the method sends nothing.": not any(task.load for task in q.tasks),
         "no collective: the time of an average is the same, however many workers there are.": lacks_collective
         and q.workers.senders == 1,
-        f"an average is timed as one transfer; {Hint.USUAL_RING}.": lacks_collective and has_number,
+        f"an average is timed as one transfer; {Hint.USUAL_RING}.": lacks_collective and has_number and not has_server,
         f"a round waits for all workers, so no model is stale; {Hint.FIRST_TO_FINISH}.": "stale" in q.words,
         "a gradient over all samples is assumed to last as long as any other.": "full_grad" in q.words,
         "an average is timed as if all workers take part, so the time is an upper bound.": any(
@@ -417,7 +422,7 @@ def _notes(q: Question, given: Mapping[str, object]) -> tuple[str, ...]:
         "buckets have no effect: the method does not send its gradients as they are.": bool(q.workers.parts)
         and not any(task.load and task.load.part for task in q.tasks),
         "the collective has no effect: the method does not average.": given.get("collective") is not None
-        and not q.carried
+        and not (q.carried or (costs.transport and "gossip" in q.words))
         and not q.workers.carriers,
     }
     return (*(note for note, holds in notes.items() if holds), *(_of_collectives(q, q.carried) if q.carried else ()))
@@ -427,7 +432,7 @@ def _of_collectives(q: Question, carried: Exchange) -> list[str]:
     """The assumptions about averages by a collective."""
     costs, notes = q.costs, []
     adds_messages = any(t.load and t.load.grows and not costs.grows(t.load) for t in q.tasks if t.word == "mean")
-    if adds_messages and get_algorithm(carried.name).operation == "all_reduce":
+    if adds_messages and not costs.transport and get_algorithm(carried.name).operation == "all_reduce":
         notes.append(
             f"{carried.name} adds messages on their way: their sum is assumed to be as long as one; "
             "a compressor's sums grow, and ring_all_gather sends all as they are."
@@ -437,7 +442,8 @@ def _of_collectives(q: Question, carried: Exchange) -> list[str]:
             "workers of different speed: every average begins when the last is ready, "
             "which may be later than its transfers need."
         )
-    if costs.links or not carried.held(costs.dense_bits, Link(costs.latency, costs.bandwidth)).together:
+    link = Link(costs.latency, costs.bandwidth)
+    if costs.links or not (costs.transport or carried.held(costs.dense_bits, link).together):
         notes.append(
             f"{carried.name} ends at different moments; every worker is assumed to go on when the last has its result."
         )

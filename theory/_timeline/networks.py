@@ -182,8 +182,8 @@ def run_along(method: str | Method, hyper: Any, trace: Trace, *, steps: int, **g
     trace : the link over time, from :func:`verify_rates.read_trace` or :func:`verify_rates.outage`.
     steps : the number of steps.
     compute, size : the seconds of a gradient and the bytes of a vector, or texts such as "50ms" and "400MB".
-    n, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled : as for
-        :func:`verify_rates.timeline`.
+    n, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled, shapes : as
+        for :func:`verify_rates.timeline`.
 
     Returns
     -------

@@ -7,13 +7,13 @@ one stands for all.
 An average is by default one transfer.  If sums of messages grow and n is known, it lasts as long as its download
 (``_with_downloads``).  A named collective, such as a ring, carries it out as one task where that is exact, and else
 transfer by transfer (``_carried_out``).  A "reply" is a short result, such as a vote, that a server returns in place of
-a sum.
+a sum.  The collectives "direct" and "gloo" are the "transports" of real training (``_transported``).
 """
 
 from __future__ import annotations
 
 import inspect
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property, lru_cache
@@ -58,13 +58,23 @@ from verify_rates.theory._timeline.exchange import (
     workers_of,
 )
 from verify_rates.theory._timeline.tasks.events import Stream, Workers
-from verify_rates.theory._timeline.tasks.message_sizes import Load, format_note, mask_entries, message_bits
+from verify_rates.theory._timeline.tasks.message_sizes import (
+    FLOAT_BITS,
+    Load,
+    format_note,
+    mask_entries,
+    matrix_notes,
+    message_bits,
+)
 from verify_rates.theory._timeline.tasks.periods import constants, words_used
 from verify_rates.theory._timeline.tasks.rounds import Task, periodic_tasks
 from verify_rates.theory._timeline.tasks.simulate import Cost
 from verify_rates.theory._timeline.tasks.transfers import CROSS, Transfer
+from verify_rates.theory._timeline.transports import GLOO, GLOO_THREADS, TRANSPORTS, Duration, Transport
 
 with later():  # they need NetworkX or SymPy
+    from verify_rates.solvers._models import compressor_on, method_on
+    from verify_rates.solvers._tensors import Shapes, read_shapes
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.topologies import get_topology
     from verify_rates.solvers.topologies.switching import Switching
@@ -80,6 +90,7 @@ LINKS = {
 MOST_BUCKETS = 10_000
 _BACKWARD = 2 / 3  # the usual share of the backward pass in a gradient's time
 ONE = Fraction(1)
+FULL = 1 - 1e-12  # of a whole vector, up to rounding
 USUAL_COLLECTIVE = "ring"  # of a plan, and of a time line among given workers
 SENDS = {"compress", "masked"}  # the words that make messages
 # The words that a collective carries out.
@@ -107,6 +118,13 @@ class Costs:
     sums_grow: bool = False  # whether a sum of messages is as long as all of them, up to a whole vector
     replies: tuple[tuple[Load, int], ...] = ()  # bits an entry that a server returns in place of these loads' sums
     complete: int = 0  # the summands of a sum that a reply replaces
+    transport: Transport | None = None
+
+    def transported(self, load: Load, arrives: bool) -> list[Duration]:
+        """A transport holds the link, or delivers an average, for the longest of these times; none without one."""
+        if self.transport is None or load.share is not None:
+            return []
+        return (self.transport.arrival if arrives else self.transport.hold)(load, self.bits(load), self.dense_bits)
 
     def bits(self, load: Load) -> float:
         """What a load puts on its link."""
@@ -159,6 +177,12 @@ class Costs:
                 )
             return found
         tx, late = self.transfer(load, copies), self.link(load).latency
+        if word == "mean" and (holds := self.transported(load, arrives=False)):
+            held, there = (
+                max(time.transfers * tx + time.latencies * late for time in times)
+                for times in (holds, self.transported(load, arrives=True))
+            )
+            return Cost(held, there - held)
         return Cost(tx + late, 0 * late) if self.blocking else Cost(tx, late)
 
 
@@ -172,6 +196,8 @@ class Question:
     workers : one stands for all if they are identical.
     carried : the collective that carries out the averages, where one was named.
     notes : how the sizes and the link were read.
+    n : the number of workers, if it was given.
+    unpacked_bits : those of a message, if a transport sends whole vectors in its place.
     """
 
     method: Method
@@ -182,6 +208,8 @@ class Question:
     inputs: dict[str, object]
     carried: Exchange | None = None
     notes: tuple[str, ...] = ()
+    n: int | None = None
+    unpacked_bits: float = 0
 
     @cached_property
     def tasks(self) -> list[Task]:
@@ -200,7 +228,15 @@ class Question:
         if "gossip" in words:
             lines.append("charged: a gossip costs one upload for each neighbour; the downloads run at the same time.")
         compressed = compressed and words & AVERAGES != {"tree_mean"}  # whose sums do not grow
-        if self.carried:
+        if self.carried and c.transport:
+            n = c.transport.n
+            ways = {
+                True: "its message to each other one",
+                False: f"{2 * (n - 1) / n:.3g} times its vector (all-reduce)",
+            }
+            sent = ", or ".join(dict.fromkeys(ways[self._is_gathered(load)] for load in self.loads)) or "nothing"
+            lines.append(f"charged: {TRANSPORTS[c.transport.name]}; for an average, a worker sends {sent}.")
+        elif self.carried:
             lines.append(f"charged: an average costs every transfer of {self.carried.name}, up and down.")
             if compressed and c.sums_grow:
                 lines.append(f"  A sum of messages grows on its way, up to a whole vector. {Hint.ONE_MESSAGE}")
@@ -211,22 +247,55 @@ class Question:
                 f"  But the workers need only the server's {reply}-bit result for each entry, "
                 "which returns in place of a longer sum."
             )
-        return lines + [f"note: {note}" for note in self.notes]
+        if compressed and not c.encode:
+            lines.append("charged: no time for compressing.")
+        return lines + [f"note: {note}" for note in (*self.notes, self.lost_compression()) if note]
+
+    @property
+    def loads(self) -> list[Load]:
+        """What its averages carry.  With coins no period repeats, so a message and a whole vector stand for them."""
+        if "chance" in self.words or self.workers.changing:
+            return [Load(0, dense=True), *[Load(1, dense=False)] * ("compress" in self.words)]
+        return list(dict.fromkeys(task.load for task in self.tasks if task.word == "mean" and task.load))
+
+    def _is_gathered(self, load: Load) -> bool:
+        c = self.costs
+        return c.transport is not None and c.transport.gathers(load, c.bits(load), c.dense_bits)
+
+    def lost_compression(self) -> str:
+        """A sentence if the average of short messages takes as long as that of whole vectors."""
+        c, n = self.costs, self.workers.senders + 1
+        if self.unpacked_bits and c.transport:
+            n, bits = c.transport.n, self.unpacked_bits
+            why, most = "an all-reduce of whole vectors is no slower than gathering the messages", 2 / n
+        elif n > 2 and "compress" in self.words and all(c.bits(load) >= FULL * c.dense_bits for load in self.loads):
+            bits = c.message_bits
+            why, most = "the download is a whole vector, unless the method compresses the mean too", 1 / (n - 1)
+        else:
+            return ""
+        sizes = (
+            f"A message has {100 * float(bits / c.dense_bits):.3g} % of the bytes, and helps below {100 * most:.3g} %"
+        )
+        return f"compression saves no time among {n} workers: {why}. {sizes}."
 
     def _charged_as_one_transfer(self, compressed: bool) -> list[str]:
+        server = "charged: an ideal server that adds. An average costs"
         if compressed and self.workers.senders > 1:
             return [
-                f"charged: an average costs the download of {self.workers.senders} messages, "
-                "at most a whole vector, and one latency.",
+                f"{server} the download of {self.workers.senders} messages, at most a whole vector, and one latency.",
                 f"  The upload runs at the same time. {Hint.ONE_MESSAGE}",
             ]
+        if "chance" not in self.words and not self.workers.changing and any(t.word == "broadcast" for t in self.tasks):
+            return [f"{server} one worker's upload and then the server's message, each with one latency."]
+        if compressed and self.costs.sums_grow and self.n == 2:
+            return [f"{server} the download of the other worker's message, and one latency."]
         if compressed and self.costs.sums_grow:
             advice = f"  It is up to N - 1 messages: {Hint.GROWING_SUM}."
         elif compressed:
             advice = f"  It can be N - 1 messages; {Hint.ALL_MESSAGES}."
         else:
             advice = f"  {Hint.REAL_ALL_REDUCE} a real all-reduce, up and down."
-        return ["charged: an average costs one worker's upload and one latency. Its download is not charged.", advice]
+        return [f"{server} one worker's upload and one latency. Its download is not charged.", advice]
 
     def largest_transfer(self) -> float:
         """The bytes of the longest single transfer."""
@@ -234,6 +303,8 @@ class Question:
         loads = loads or [Load(1, dense=not SENDS & set(self.words))]
 
         def longest(load: Load) -> float:
+            if self.carried and self.costs.transport and not self._is_gathered(load):
+                return float(self.costs.bits(load) / 8 / self.carried.n)
             parts = self.costs.exchange_of(load).transfers if self.costs.exchange else ()
             return float(self.costs.bits(load) / 8 * max((transfer.share for transfer in parts), default=1))
 
@@ -246,9 +317,14 @@ class Question:
 
     def by_transfers(self) -> Question:
         """A copy in which every transfer of an average is its own task."""
+        if self.carried and self.carried.name == GLOO:
+            raise Unsupported("the price of gloo on a table of links or a trace; name the collective direct or ring")
         if self.carried is None:
             return self
         workers = self.workers._replace(carriers={**self.workers.carriers, "mean": [(1.0, self.carried.transfers)]})
+        if gathered := tuple(filter(self._is_gathered, self.loads)) if self.costs.transport else ():
+            to_each = tuple(one._replace(share=ONE) for one in transfers("all_to_all", self.carried.n))
+            workers = workers._replace(carriers={**workers.carriers, "gather": [(1.0, to_each)]}, gathered=gathered)
         return replace(self, workers=workers, costs=replace(self.costs, exchange=None))
 
 
@@ -273,6 +349,7 @@ def asked(
     exact: bool = False,
     apart: bool = False,
     sampled: int | None = None,
+    shapes: Iterable[Iterable[int]] | None = None,
 ) -> Question:
     """Check and convert the arguments of :func:`verify_rates.timeline`.  Bad input raises UsageError.
 
@@ -286,6 +363,8 @@ def asked(
     """
     method = get_method(method)
     h = constants(method, hyper)
+    tensors = _tensors(size, shapes)
+    method = method_on(tensors, method, h) if tensors else method
     links = unlike_links(latency, bandwidth, exact)
     drawn: dict[str, int] = {}
     if sampled is not None:
@@ -310,13 +389,14 @@ def asked(
             collective = USUAL_COLLECTIVE
         n, apart = len(links), True
     neighbours, times = _workers(compute, topology, n, words, exact, apart)
-    if collective is None and "gossip" in words and (links or _changing(topology, _number(compute, topology, n))):
+    has_matchings = "gossip" in words and bool(links or _changing(topology, _number(compute, topology, n)))
+    if collective is None and has_matchings:
         collective = "gossip"
     encoding = in_buckets(encode, buckets)
     buckets = encoding.buckets if encoding else buckets
 
     def on_link(latency: LinkValue, bandwidth: LinkValue) -> Question:
-        message = _message(compressor, bytes_share, size, value_bits, exact)
+        message = _message(compressor, bytes_share, size, value_bits, exact, tensors, collective in TRANSPORTS)
         shares = _buckets(buckets, size)
         of_a_vector = encoding.total(shares) if encoding else encode
         costs, inputs = _costs(times, latency, bandwidth, links, size, message, of_a_vector, link, exact)
@@ -326,10 +406,16 @@ def asked(
         inputs |= drawn
         if workers.parts:
             inputs |= {"buckets": buckets, "backward": backward}
-        q = Question(method, h, words, workers, costs, inputs, notes=message.notes if SENDS & set(words) else ())
+        notes = (*(message.notes if SENDS & set(words) else ()), *matrix_notes(method, words, message.compressor))
+        count = len(compute) if isinstance(compute, (list, tuple)) else n
+        q = Question(method, h, words, workers, costs, inputs, notes=notes, n=count)
         if collective is None:
-            return _with_downloads(q, len(compute) if isinstance(compute, (list, tuple)) else n)
+            return _with_downloads(q, count)
         q.inputs["collective"] = collective
+        if collective in TRANSPORTS:
+            if has_matchings:
+                q = _carried_out(q, "gossip", _number(compute, topology, n), topology, exact, apart)
+            return _transported(q, collective, _number(compute, topology, n))
         return _carried_out(q, collective, _number(compute, topology, n), topology, exact, apart)
 
     by_the_line = on_link(latency, bandwidth)
@@ -393,6 +479,24 @@ def _carried_out(q: Question, kind: str, n: int | None, topology: TopologySpec, 
         replies = tuple((load, bits) for load, bits in _growing_sums(q).items() if bits)
         q = replace(q, costs=replace(q.costs, replies=replies, complete=n))
     return q if not q.costs.links and _one_task(q) else q.by_transfers()
+
+
+def _transported(q: Question, name: str, n: int | None) -> Question:
+    """Let a transport carry out the averages and the mixing."""
+    costs, averages = q.costs, not AVERAGES.isdisjoint(q.words)
+    if averages and n is None:
+        raise UsageError(f"the time of {name} depends on the number of workers; give n.")
+    transport = Transport(name, workers_of(n) if averages else 2, costs.blocking)  # a gossip is between pairs
+    if averages:
+        q = replace(q, carried=Exchange(name, transport.n, blocking=costs.blocking))
+    only_adds = averages and {"gossip", "tree_mean", "mean_sent", "gathered"}.isdisjoint(q.words)
+    if only_adds and not transport.packs(costs.message_bits, costs.dense_bits):
+        if "compress" in q.words and costs.message_bits != costs.dense_bits:
+            q = replace(q, unpacked_bits=costs.message_bits)
+        costs = replace(costs, message_bits=costs.dense_bits)
+    workers = q.workers._replace(are_peers=True, lanes=GLOO_THREADS if name == GLOO else 0)
+    q = replace(q, workers=workers, costs=replace(costs, transport=transport, sums_grow=False))
+    return q.by_transfers() if costs.links else q
 
 
 def _one_task(q: Question) -> bool:
@@ -607,10 +711,24 @@ class _Message(NamedTuple):
     values: int | None = None  # the bits without indices, if the compressor keeps a fixed number of entries
     grows: bool = False  # whether a sum of messages is longer than one
     notes: tuple[str, ...] = ()
+    compressor: CompressorSpec = None
+
+
+def _tensors(size: Size, shapes: Iterable[Iterable[int]] | None) -> Shapes:
+    """The given shapes, or else those of a model's file.  An empty tuple asks for a plain vector."""
+    if shapes is None:
+        return getattr(size, "shapes", ())
+    return () if shapes == () else read_shapes(shapes, round(size_bytes(size, "size") / number_bytes(size)))
 
 
 def _message(
-    compressor: CompressorSpec, bytes_share: float | None, size: Size, value_bits: int | None, exact: bool
+    compressor: CompressorSpec,
+    bytes_share: float | None,
+    size: Size,
+    value_bits: int | None,
+    exact: bool,
+    tensors: Shapes,
+    is_packed: bool,
 ) -> _Message:
     dense = 8 * size_bytes(size, "size", exact)
     if compressor is not None and bytes_share is not None:
@@ -634,11 +752,11 @@ def _message(
             f"not {float(dense / 8):g} bytes."
         )
     d = int(dense / model_bits)
-    chosen = get_compressor(compressor, d)
+    chosen = get_compressor(compressor_on(tensors, compressor, d) if tensors else compressor, d)
     width = model_bits if value_bits is None else whole(value_bits, "value_bits")
-    bits = message_bits(chosen, d, width)
+    bits = message_bits(chosen, d, FLOAT_BITS if is_packed and value_bits is None else width)
     if bits is None:
         raise UsageError(f"the bits of {chosen.name} depend on the data; give bytes_share instead.")
     kept = mask_entries(chosen, d)
     notes = (format_note(width),) if value_bits is None and bits != chosen.bits(d) else ()
-    return _Message(bits, None if kept is None else width * int(kept), grows=True, notes=notes)
+    return _Message(bits, None if kept is None else width * int(kept), grows=True, notes=notes, compressor=chosen)

@@ -201,6 +201,10 @@ def _notes(question: Question, round: LetteredRound, least_share: Fraction | Non
     entry = Fraction(costs.message_bits) / Fraction(costs.dense_bits) / least_share
     if entry != 1:
         yield f"with its index, an entry of a message is {float(entry):.6g} times as long as one of a whole vector."
+    if question.carried and costs.transport:
+        most = 2 / (costs.transport.n * entry * max(load.messages + load.masked for load in loads))
+        yield f"from {SHARE} = {float(most):.3g} on, whole vectors are sent, and the formula does not apply."
+        return
     summands = question.carried.n if question.carried and costs.sums_grow else question.workers.senders
     longest = summands * max(load.messages + load.masked for load in loads)
     if longest > 1:

@@ -9,7 +9,7 @@ worker receives.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING, NamedTuple, cast
 
 import numpy as np
@@ -30,10 +30,12 @@ from verify_rates.theory._timeline.tasks.message_sizes import (
     Load,
     format_note,
     mask_entries,
+    matrix_notes,
     message_bits,
 )
 from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
 from verify_rates.theory._timeline.tasks.rounds import periodic_tasks
+from verify_rates.theory._timeline.transports import TRANSPORTS, Transport
 
 with later():
     from scipy.stats import binom
@@ -50,6 +52,10 @@ if TYPE_CHECKING:
 
 LONGEST_MASK = 10**7  # entries of a mask that is made in order to count them
 MANY_BITS = 1e6  # from here on, an amount is also shown with a prefix
+AMONG_PEERS = (
+    "a message goes to each of its readers, unless an all-reduce of 2 (n - 1)/n whole vectors is shorter; "
+    "a worker receives as much as it sends"
+)
 DOWN = {
     "mean": "a worker receives the messages of the other n - 1 workers, or the averaged vector if that is smaller",
     "reply": (
@@ -117,6 +123,7 @@ def traffic(
     value_bits: int | None = None,
     sampled: int | None = None,
     shapes: Iterable[Iterable[int]] | None = None,
+    collective: str | None = None,
 ) -> Traffic:
     """Bits that one worker sends and receives per step and per communication round.
 
@@ -143,6 +150,7 @@ def traffic(
     value_bits : bits of a number that a compressor keeps; by default ``dtype_bits``.
     sampled : every step draws so many workers, as in :func:`verify_rates.simulate`.  All workers receive the result.
     shapes : those of the model's tensors, with d entries in all.  PowerSGD and DeMo then compress each tensor.
+    collective : "direct" or "gloo" counts what a worker really sends to all others.  By default it talks to a server.
 
     Returns
     -------
@@ -161,6 +169,10 @@ def traffic(
     """
     method = get_method(method)
     d, n, dtype_bits = whole(d, "d"), whole(n, "n"), whole(dtype_bits, "dtype_bits")
+    if collective not in (None, *TRANSPORTS):
+        raise UsageError(f"traffic counts the collectives {' and '.join(TRANSPORTS)}, not {collective!r}.")
+    if collective and sampled is not None:
+        raise UsageError(f"all workers take part in an exchange by {collective}; leave out sampled or the collective.")
     h = constants(method, hyper)
     check_kinds(method, h)
     if shapes is not None:
@@ -174,19 +186,35 @@ def traffic(
     width = dtype_bits if value_bits is None else whole(value_bits, "value_bits")
     links = cast("TwoWay[CompressorSpec] | None", _of_each_link(compressor, d))
     message, values, made = message_of(links.uplink if links else compressor, d, words, dtype_bits, width)
+    if collective and made and value_bits is None:  # packed values have 32 bits in any model
+        message = made.bits(d)
     broadcast = message
     if links:
         require_downlink(method, h)
         broadcast, _, _ = message_of(links.downlink, d, ("compress",), dtype_bits, width)
     degree, changing = _graph(topology, n, "gossip" in words)
-    steps, sent = period_steps(method, h), sent_by(method, h, words, Workers(changing=changing))
+    steps, sent = (
+        period_steps(method, h),
+        sent_by(method, h, words, Workers(changing=changing, are_peers=bool(collective))),
+    )
     notes = _notes(words, compressor, topology, made) + ((CHANGING,) if changing and made else ())
+    notes += matrix_notes(method, words, made)
     if made and value_bits is None and message != made.bits(d):
         notes += (format_note(width),)
     if links:
         size = "a length that depends on the data" if broadcast is None else f"{broadcast:.10g} bits"
         notes += (f"the server compresses by {links.downlink}, and its message has {size}.",)
-    return _summed(method, steps, sent, message, broadcast, values, dtype_bits, d, degree, n, made, notes, sampled)
+    counted = _summed(method, steps, sent, message, broadcast, values, dtype_bits, d, degree, n, made, notes, sampled)
+    if not collective or counted.depends_on_data:
+        return counted
+    transport, dense, total = Transport(collective, n), dtype_bits * d, 0.0
+    for one in sent:
+        bits = one.load.bits(message or dense, dense, values, dtype_bits)
+        copies = one.times * transport.copies(one.load, bits, dense) if one.word == "mean" else one.copies(degree)
+        total += bits * copies
+    formula = f"{counted.formula.splitlines()[0]}\nby {TRANSPORTS[collective]}: {AMONG_PEERS}."
+    counted = replace(counted, up_per_round=total, down_per_round=total, rule=AMONG_PEERS, formula=formula)
+    return replace(counted, up_per_step=total / steps, down_per_step=total / steps)
 
 
 class Sent(NamedTuple):

@@ -62,6 +62,7 @@ def _arguments(setup: Setup, network: Mapping[str, Any]) -> dict[str, Any]:
         "size": units.FLOAT_BYTES * d,
         "topology": setup.topology,
         "sampled": setup.options.get("sampled"),
+        "shapes": (),  # low-rank messages keep the share that they had in the run
         **network,
     }
     if compressor is None or given.keys() & {"compressor", "bytes_share"}:

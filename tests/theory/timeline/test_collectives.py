@@ -754,7 +754,7 @@ def test_without_a_barrier_alike_workers_keep_the_same_pace(name):
                 latency=latency,
                 bandwidth=8,
                 size=tx,
-                collective=name,
+                collective=f"parameter_server(servers={workers})" if name == "direct" else name,  # in program order
                 n=workers,
             )
             alone = worker_by_worker(name, workers, compute, tau, tx, latency, steps=60 * (tau + 1))

@@ -176,6 +176,9 @@ class Workers(NamedTuple):
     changing : whether the neighbours change from step to step.
     senders : the workers whose messages one receives in an average that is a single transfer.
     encoded : if every bucket is compressed by itself, its share of the time of compressing.
+    are_peers : there is no server, so every worker takes its steps.  Averages may then overtake each other.
+    lanes : the averages that can be under way at once; 0 for any number.
+    gathered : the loads whose averages have the transfers of the carrier "gather".
     """
 
     neighbours: Sequence[Sequence[int]] = ((0,),)
@@ -186,6 +189,9 @@ class Workers(NamedTuple):
     changing: bool = False
     senders: int = 1
     encoded: Sequence[Fraction] = ()
+    are_peers: bool = False
+    lanes: int = 0
+    gathered: tuple[Load, ...] = ()
 
 
 ALONE = Workers()  # one stands for all, and every word is one task
@@ -204,6 +210,7 @@ class EventWorld(ThroughOperate):
     shapes: tuple[tuple[int, ...], ...] = field(default=(), kw_only=True)  # of the model's tensors
     coins: Sequence[bool] | None = None  # outcomes of the coins; None refuses coins
     tossed: list[float] = field(default_factory=list)  # the probabilities of heads of the coins so far
+    under_way: tuple[Any, ...] = field(default=(), kw_only=True)  # the arrivals of the last averages, one a lane
     _is_encoded: bool = field(default=False, init=False)  # the last gradient has paid for a compress that is to come
 
     reading = "the time line"
@@ -262,8 +269,11 @@ class EventWorld(ThroughOperate):
         return replace(self._fresh(ready), parts=tuple(there))
 
     def mean(self, v):
+        return self._pooled(v, one_by_one=False)
+
+    def _pooled(self, v: Value, one_by_one: bool) -> Value:
         fresh = _left(v.unsent, self.sent)
-        ready, load = self.join(v.ready), _load(fresh)
+        ready, load = self.join(v.ready), _load(fresh)._replace(one_by_one=one_by_one)
         held = self._averaged(v)
         if fresh:
             loads = [load._replace(part=share) for share in self.workers.shares] if v.parts else [load]
@@ -281,7 +291,13 @@ class EventWorld(ThroughOperate):
     def _average(self, ready: Any, load: Load) -> Any:
         if "mean" in self.workers.carriers:
             return self._transfers("mean", (ready,), load)[0]
-        return self.task("mean", ("link", 0), ready, load._replace(summands=self.workers.senders))
+        lanes = self.workers.lanes
+        if lanes and len(self.under_way) == lanes:
+            ready = self.join([ready, self.under_way[0]])
+        arrives = self.task("mean", ("link", 0), ready, load._replace(summands=self.workers.senders))
+        if lanes:
+            self.under_way = (*self.under_way, arrives)[-lanes:]
+        return arrives
 
     def spread(self, v):
         self.fetch(v)
@@ -328,7 +344,7 @@ class EventWorld(ThroughOperate):
         """
         made: list[Any] = []
         there = [[r] for r in ready]
-        for t in self._carrier(word):
+        for t in self._carrier("gather" if word == "mean" and load in self.workers.gathered else word):
             begin = self.join([ready[t.source % len(ready)], *(made[j] for j in t.after)])
             part = load._replace(share=t.share, local=t.level == LOCAL, between=(t.source, t.target))
             if word == "mean":
@@ -356,7 +372,7 @@ class EventWorld(ThroughOperate):
         ready = v.ready[0]
         if self.workers.encodes:
             ready = self.task("compress", ("server", 0), ready)
-        arrives = self.task("broadcast", ("link", 0), ready, Load(1, False))
+        arrives = ready if self.workers.are_peers else self.task("broadcast", ("link", 0), ready, Load(1, False))
         return Value(self, (arrives,), shared=True, mask=self._atom(False).number)
 
     def delay(self, q, v):
@@ -474,7 +490,9 @@ class EventWorld(ThroughOperate):
         """Its merges are not linear, so no earlier average saves a transfer."""
         self.fetch(v)
         load = _load(v.unsent) if v.unsent else Load(1, False)
-        ready = self._average(self.join(v.ready), load._replace(pruned=not load.dense))
+        ready = self._average(
+            self.join(v.ready), load._replace(pruned=not load.dense, one_by_one=self.workers.are_peers)
+        )
         return Value(self, (ready,), shared=True, held=self.average())
 
     def seldom(self, v, period):
@@ -516,10 +534,10 @@ class EventWorld(ThroughOperate):
     idct = dct
 
     def mean_sent(self, v):
-        return self.mean(v)
+        return self._pooled(v, one_by_one=self.workers.are_peers)
 
     def gathered(self, v):
-        arrived = self.mean(v)
+        arrived = self.mean_sent(v)
         return Value(self, arrived.ready * self.n, held=arrived.held)
 
     def full_grad(self, x):

@@ -8,16 +8,19 @@ these.  ``Load.bits`` turns it into bits, given the sizes of one message and of 
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from fractions import Fraction
 from typing import NamedTuple
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._chunks import largest_divisor
 from verify_rates.solvers._tensors import Shapes, share_of_factor
+from verify_rates.solvers.method import Method
 from verify_rates.theory._notation.units import FLOAT_BYTES
 from verify_rates.theory._symbolic.vectors.hints import Hint
 
 with later():
+    from verify_rates.solvers.compressors import low_rank
     from verify_rates.solvers.compressors._by_tensor import ByTensor
     from verify_rates.solvers.compressors.base import BaseCompressor
     from verify_rates.solvers.compressors.blocks import BlockTopK, DctTopK
@@ -25,6 +28,10 @@ with later():
 
 FLOAT_BITS = 8 * FLOAT_BYTES
 _LEFT, _RIGHT, _LARGER, _BOTH = range(4)  # of the two factors of a matrix
+ONE_MATRIX = (
+    "the model is read as one matrix whose number of rows is set by `{}`. The factors of a real model can be far "
+    "shorter; give the shapes of its tensors (model:FILE)."
+)
 NOTES_ON_SIZES = {  # of words whose messages depend on the data
     "seldom": "entries that are seldom sent count as often as the step allows, and without indices.",
     "factor_step": "unless the step limits their rank, the factors of a matrix count as the whole matrix.",
@@ -48,6 +55,7 @@ class Load(NamedTuple):
     summands: int = 1  # workers whose messages are added up in it
     coarse: bool = False  # it is short because its entries have few bits; those of a sum have more
     pruned: bool = False  # every sum is compressed again on its way
+    one_by_one: bool = False  # peers need each worker's vector, and not only the sum
 
     def bits(self, message: float, dense: float, values: float | None = None, width: int = 32) -> float:
         """The size in bits.  A sum of several messages is sent as one dense vector if that is smaller.
@@ -69,6 +77,11 @@ class Load(NamedTuple):
         """The load of all transfers and buckets together."""
         summands = self.summands if self.share is None else 1
         return self._replace(share=None, local=False, part=None, between=None, summands=summands)
+
+    @property
+    def is_packed(self) -> bool:
+        """Whether it must be unpacked before it can be added to others.  Values on a shared mask need not."""
+        return self.coarse or (not self.dense and self.messages > 0)
 
     @property
     def grows(self) -> bool:
@@ -123,3 +136,14 @@ def message_bits(compressor: BaseCompressor, d: int, value_bits: int) -> float |
 def format_note(value_bits: int) -> str:
     """What to say if a message has the model's number format by default."""
     return f"by default a message has {value_bits}-bit values, as the model has; {Hint.FULL_VALUES}."
+
+
+def matrix_notes(method: Method, words: Collection[str], compressor: object) -> tuple[str, ...]:
+    """What to say if the size of a message depends on how the model is cut into matrices."""
+    compresses = compressor is not None and "compress" in words
+    has_factors = "low_rank_mean" in words or "factor_mean" in words
+    if (has_factors and method.shapes) or (compresses and isinstance(compressor, ByTensor)):
+        return ("each tensor of the model is compressed by itself.",)
+    if has_factors or (compresses and isinstance(compressor, low_rank)):
+        return (ONE_MATRIX.format("rows" if has_factors else "height"),)
+    return ()

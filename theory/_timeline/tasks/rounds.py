@@ -72,7 +72,8 @@ class Mark(NamedTuple):
     place: int
 
 
-Clock = dict[Stream, Mark]  # per stream the last task that a value waits for: a stream finishes in order
+# Per stream the last task that a value waits for, as a stream finishes in order.  Among peers, only equal tasks do.
+Clock = dict[Stream | tuple[Stream, str, Load], Mark]
 
 
 @dataclass
@@ -129,7 +130,8 @@ class GraphWorld(EventWorld):
         behind = tuple((mark.place, self.period - mark.period) for mark in ahead)
         self.tasks.append(Task(word, stream, self.step, load, copies, after, behind))
         self.last |= dict.fromkeys(held, Mark(self.period, len(self.tasks) - 1))
-        return {stream: self.last[stream]}
+        may_overtake = self.workers.are_peers and not self.workers.carriers
+        return {(stream, word, load) if load and may_overtake else stream: self.last[stream]}
 
     def signature(self, s: Any) -> Any:
         """The state relative to the current period.  If it is the same after a period, everything repeats."""

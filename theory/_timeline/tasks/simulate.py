@@ -162,7 +162,7 @@ def _step(method: Method, world: ClockWorld, s: Any, hyper: Any, t: int) -> Any:
 
 def _clocks(world: ClockWorld, s: Any) -> np.ndarray:
     """All clocks of the state.  Moments before the first free stream delay nothing, so they are raised to that time."""
-    flat: list[float] = []
+    flat: list[float] = list(world.under_way)
     stack = list(s)
     while stack:
         v = stack.pop()

@@ -30,15 +30,35 @@ from verify_rates._compare.question.settings import (
     hyper_parameters,
     without_batches,
 )
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._timeline.arguments import Amount
+from verify_rates.theory._timeline.encoding import in_buckets
+from verify_rates.theory._timeline.question import asked
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
+from verify_rates.theory._timeline.tasks.message_sizes import matrix_notes
 from verify_rates.theory._timeline.tasks.periods import SOME_STEP
 from verify_rates.theory._timeline.traffic import _down, _graph, message_of, traffic
+from verify_rates.theory._timeline.transports import TRANSPORTS
 from verify_rates.theory._timeline.warm_up import WarmUp, messages_by_step, warm_up_of
+
+
+def describe_exchange(collective: str | None, encode: Amount, compresses: bool) -> list[str]:
+    """Return the phrases that say what the seconds assume of an average.
+
+    >>> describe_exchange(None, "120ms", compresses=True)
+    ['averages by an ideal server that adds', '120 ms for compressing']
+    """
+    phrases = [f"averages by {TRANSPORTS.get(collective, collective) if collective else 'an ideal server that adds'}"]
+    if compresses and in_buckets(encode, 1):
+        phrases.append(f"compressing in {encode}")
+    elif compresses:
+        seconds = units.seconds(encode or 0, "encode")
+        phrases.append(f"{1000 * seconds:g} ms for compressing" if seconds else "no time for compressing")
+    return phrases
 
 
 class Bits(NamedTuple):
@@ -64,7 +84,8 @@ class Costs:
         self, method: Method, network: Network, complete: Callable[[Choice], Settings], pieces: float = 1
     ) -> None:
         self._method = method
-        self._base_network = network
+        # Low-rank messages keep the share that they have in the runs, whatever tensors the timed model has.
+        self._base_network = network.replace(shapes=())
         self._complete = cache(complete)
         self.pieces = pieces
         self.measured_deltas: dict[Choice, float] = {}
@@ -98,6 +119,28 @@ class Costs:
                 seconds = math.inf
             self._step_seconds[link, choice] = float(seconds)
         return self._step_seconds[link, choice]
+
+    def on_real_exchanges(self, link: Link, choice: Choice) -> str:
+        """Return a sentence on what a step costs in real training, if that differs by a quarter; or an empty text."""
+        has_one_price = type(self) is Costs  # unlike a step on a trace, or an asynchronous one
+        if not has_one_price or math.isinf(self.seconds_per_step(link, choice)):
+            return ""
+        settings = self._without_warm_up(self._with_measured_delta(choice))
+        network = self.network(link, batches_of(choice))
+        return network.on_real_exchanges(lambda one: one.seconds_per_step(self._method, settings))
+
+    def message_caveat(self, choice: Choice) -> str:
+        """Return a sentence if its messages save far less time than their name suggests; or an empty text."""
+        settings = self._without_warm_up(self._with_measured_delta(choice))
+        try:
+            question = asked(self._method, hyper_parameters(settings), **self._base_network.sending(settings))
+        except (UsageError, Unsupported):  # an asynchronous method has no round that repeats
+            return ""
+        if matrix_notes(question.method, question.words, None):
+            share = sum(question.costs.bits(load) for load in {one.whole for one in question.loads})
+            percent = f"{100 * share / question.costs.dense_bits:.3g} %"
+            return f"its factors have {percent} of the bytes, as in the runs; those of wider layers have less."
+        return question.lost_compression()
 
     def seconds(self, link: Link, choice: Choice, steps: float) -> float:
         """Return the seconds of the first so many steps."""

@@ -70,7 +70,8 @@ def _hyper(pairs: Sequence[str]) -> dict[str, Any]:
 
 def SENT(command: Callable[..., object]) -> Callable[..., object]:
     """The options that describe messages, workers and the collective."""
-    carried = "ring, direct, 'hierarchical(per_node=8, local_latency=5us, local_bandwidth=450GB/s)'"
+    carried = "direct (as torch_optimizer), gloo (PyTorch's all-reduce), ring, "
+    carried += "'hierarchical(per_node=8, local_latency=5us, local_bandwidth=450GB/s)'"
     for option in (
         click.option(
             "--workers", "n", type=COUNT, help="How many workers there are, for --collective, drawn times and gossip."
@@ -200,7 +201,7 @@ def timeline(
     0.01. Plain data-parallel training (DDP) is METHOD gd with --buckets.
 
     With --workers, or a table of places, an average goes by a ring, as in plan. Otherwise, and with --collective none,
-    it is one transfer.
+    it goes to an ideal server that adds.
 
     H=H, tau=tau and --compressor topk:delta leave these parameters open, and give the seconds of a round as a formula.
     """
@@ -471,7 +472,8 @@ def fit(file, plot, as_json):
 @main.command()
 @click.argument("method")
 @PAIRS
-@click.option("--d", type=COUNT, required=True, help="Dimension.")
+@click.option("--d", required=True, help="Number of parameters: 1000, 125M, or model:FILE with the tensors' shapes.")
+@click.option("--collective", metavar="NAME", help="Count a real exchange, direct or gloo (default: a server).")
 @click.option("--workers", "n", type=COUNT, required=True, help="Number of workers.")
 @click.option("--compressor", help="A compressor, as topk:1000 or topk:1%. See 'list compressors'.")
 @click.option("--topology", help="A graph for gossip.")
@@ -480,12 +482,17 @@ def fit(file, plot, as_json):
 @VALUE_BITS
 @FROM
 @AS_JSON
-def traffic(method, pairs, files, as_json, **given):
+def traffic(method, pairs, d, files, as_json, **given):
     """Count the bits that a worker sends and receives, indices included.
 
     For example: traffic ef_sgd --d 123 --workers 10 --compressor topk:12
     """
     load_all(files)
+    if d.startswith("model:"):
+        model = Measured("size")(d)
+        given |= {"d": sum(map(math.prod, model.shapes)) or model.d, "shapes": model.shapes or None}
+    else:
+        given["d"] = Measured("d")(d, next(option for option in traffic.params if option.name == "d"))
     found = count_traffic(method, _hyper(pairs), **given)
     click.echo(found.to_json(indent=1) if as_json else in_shell(str(found)))
 
