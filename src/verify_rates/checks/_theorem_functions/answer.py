@@ -13,11 +13,12 @@ from verify_rates.checks._theorem_functions.execution.trial import Sides
 from verify_rates.checks._theorem_functions.execution.values import write_choices, write_value
 from verify_rates.checks._theorem_functions.search.confirmation import Violation
 from verify_rates.checks._theorem_functions.search.findings import LEAST_RATIO, SAMPLED_EXCESS, WHOLE, Finding, Growth
-from verify_rates.checks._theorem_functions.search.runner import TOO_SLOW
+from verify_rates.checks._theorem_functions.search.runner import OVERFLOW, TOO_DEEP, TOO_SLOW, UNFINISHED_LOOP
 from verify_rates.checks._theorem_functions.source import Listing, list_assumptions, list_statements
 from verify_rates.checks._theorem_functions.theorem import Theorem
 
 COMPARE = "Compare these with the paper, including its prose: a missing assumption gives a false alarm."
+ONLY_THE_DERIVATION = "nothing was run, so the rate may still hold by another proof"
 LABEL_WIDTH = 11
 
 
@@ -33,18 +34,32 @@ def explain(finding: Finding) -> str:
     if violation := finding.violation:
         found = _compare(finding, violation.sides)
         return f"{found}, but {violation.doubt}" if violation.doubt else found
+    if finding.growth and finding.is_formula:
+        return f"it does not follow from the bound on its left: {finding.growth.law}"
     if finding.growth:
         return f"its hidden constant keeps growing, to {finding.growth.constants[-1]:.3g} so far"
     if finding.weakness:
         return finding.weakness
     number = f"{reached:.3g}" if reached == finding.needed.get(WHOLE, 0) else f"about {reached:.2g} in samples"
+    if finding.is_formula:
+        return f"left/right stayed bounded in every direction that was tried; the constant must be at least {number}"
     if finding.statement.over is not None:
-        return f"no steady growth was found; the constant must be at least {number}"
+        return f"no steady growth was found; the constant must be at least {number}{_on_powers(finding)}"
     if not finding.has_positive_bound:
         return f"it held in {finding.cases:,} cases"
     if reached > SAMPLED_EXCESS:
         return f"no excess was confirmed; a few samples gave left/right = {reached:.2g}, which may be chance"
     return f"left/right reached {number}{_on_idle_terms(finding)}"
+
+
+def _on_powers(finding: Finding) -> str:
+    untested = ", ".join(list_untested_powers(finding))
+    return f"; untested powers: {untested}" if untested else ""
+
+
+def list_untested_powers(finding: Finding) -> list[str]:
+    """Return the parameters of an order whose power no family of runs has matched."""
+    return [] if finding.is_formula or finding.is_flagged else finding.parameters
 
 
 def _on_idle_terms(finding: Finding) -> str:
@@ -85,6 +100,8 @@ def describe_evidence(finding: Finding) -> dict[str, list[str]]:
         result = f"{sides.left:.9g} > {sides.right + 0.0:.9g}{terms.replace('+ -', '- ')} ({violation.evidence})"
         return {"Case": write_choices(violation.values), "Result": [result], "Larger": _on_larger(finding, violation)}
     if not (growth := finding.growth):
+        if finding.suspicion:
+            return {"Case": write_choices(finding.suspicion.values)}
         constant, values = finding.hardest
         return {"Case": write_choices(values), "Constant": [f"about {constant:.3g}"]} if constant else {}
     moving = list_moving(growth)
@@ -94,7 +111,7 @@ def describe_evidence(finding: Finding) -> dict[str, list[str]]:
         "With": write_choices({name: value for name, value in growth.values[0].items() if name not in moving}),
         "Constant": [
             f"at least {constants}" if growth.is_exact else f"about {constants}, from samples",
-            "ask whether this could end, as after a slow start",
+            ONLY_THE_DERIVATION if finding.is_formula else "ask whether this could end, as after a slow start",
         ],
     }
 
@@ -127,7 +144,7 @@ class Answer:
         """The first statement that fails; else the first that is in doubt; else the last."""
         refuted = [finding for finding in self.findings if finding.is_refuted]
         flagged = [finding for finding in self.findings if finding.is_flagged]
-        large = [finding for finding in self.findings if finding.has_large_constant]
+        large = [finding for finding in self.findings if finding.suspicion or finding.has_large_constant]
         weak = [finding for finding in self.findings if finding.weakness]
         return (refuted or flagged or large or weak or self.findings[-1:])[0]
 
@@ -141,8 +158,12 @@ class Answer:
             if unbroken.issuperset(self.statements[: self.statements.index(name)]):
                 return f"REFUTED  {name} is the first statement of {self.theorem.name} that fails."
             return f"REFUTED  {name} of {self.theorem.name} fails, and an earlier statement may fail too."
-        if self.focus.is_flagged:
+        if self.focus.is_flagged and self.focus.is_formula:
+            state = "does not follow from the bound that it was given"
+        elif self.focus.is_flagged:
             state = "looks false, but is not refuted"
+        elif self.focus.suspicion:
+            state = "has a case against it that could not be settled"
         elif self.focus.has_large_constant:
             state = "needs a very large constant, which O(...) may allow"
         else:
@@ -166,11 +187,9 @@ class Answer:
             sizes = {name: min(f.largest.get(name, math.inf) for f in passed) for name in passed[0].largest}
             cases = min(finding.cases for finding in passed)
             yield f"Each unbroken statement ran in at least {cases:,} cases."
-            if sizes:
+            if sizes and not all(finding.is_formula for finding in passed):
                 yield f"Largest sizes, not all at once: {write_sizes(sizes)}."
-            for reason, count in self.dropped.most_common():
-                if count > cases or (count > cases / 20 and "undefined" in reason):
-                    yield f"{count:,} cases were dropped: {reason}."
+            yield from self._on_dropped_cases(cases)
         tested = {finding.statement.name for finding in self.findings}
         stated = dict.fromkeys([*self.statements, *list_statements(self.listings)])
         if others := [name for name in stated if name not in tested]:
@@ -196,6 +215,22 @@ class Answer:
             "Does the paper assume more, perhaps in its prose?",
         ]
         return " ".join(sentences)
+
+    def _on_dropped_cases(self, judged: int) -> Iterator[str]:
+        """A few drops need no word if they break an assumption, or exceed the work that a short climb allows."""
+        rest = self.dropped.most_common()
+        if self.dropped.total() > judged:
+            reasons = "; ".join(f"{reason} ({count:,})" for reason, count in rest[:3])
+            rest = rest[3:]
+            yield f"Most cases were dropped: {reasons}."
+        for reason, count in rest:
+            may_hide_a_fault = reason in (OVERFLOW, TOO_DEEP) or "undefined" in reason or "not positive" in reason
+            if (
+                (may_hide_a_fault and count > judged / 20)
+                or "infinite left side" in reason
+                or UNFINISHED_LOOP in reason
+            ):
+                yield f"{count:,} cases were dropped: {reason}."
 
     def write_short(self) -> str:
         return fitting((self._lay_out([self.focus], most) for most in (12, 7, 4, 3)), LINES - 1)

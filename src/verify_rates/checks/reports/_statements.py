@@ -36,7 +36,10 @@ class StatementResult(Result):
 
     @property
     def looks_false(self) -> bool:
-        """Whether it is refuted, has a violation without a proof, or needs a growing constant."""
+        """Whether it is refuted, has a violation without a proof, or needs a growing constant.
+
+        A corollary that does not follow from its theorem counts too, although another proof may save it.
+        """
         return self._finding.is_flagged
 
     @property
@@ -82,6 +85,9 @@ class StatementResult(Result):
             "assumptions": answer.assumptions,
             "dropped": dict(answer.dropped),
             "growth": finding.growth._asdict() if finding.growth else None,
+            "unsettled_case": finding.suspicion._asdict() if finding.suspicion and not self.looks_false else None,
+            "untested_powers": wording.list_untested_powers(finding),
+            "compares_formulas": finding.is_formula,
             "larger_witness": stored(self.claim.id, to_witness(answer, name, larger)) if larger else None,
         }
         return super().to_json() | {"function": plain(search)}

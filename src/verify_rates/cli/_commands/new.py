@@ -123,6 +123,16 @@ def {name}(let):
 
     # State left <= right, with a list of terms on the right.  For O(...), write let.order(..., over="n T").
     let.claim("Theorem 2", let.E(total) / T, [2 * (f(x0) - f.min) / (eta * T), eta * L * sigma2 / n])
+
+
+@vr.theorem(source="my paper", seconds=1)
+def {name}_corollary(let):
+    # Does the convergence rate follow from Theorem 2?  Give its bound at the chosen step size, and run nothing.
+    n, T = let.integer("n"), let.integer("T")
+    L, sigma2, gap = let.real("L"), let.real("sigma2"), let.real("gap")
+    eta = min(1 / L, (n * gap / (L * sigma2 * T)) ** 0.5)
+    bound = 2 * gap / (eta * T) + eta * L * sigma2 / n
+    let.order("Corollary 3", bound, [(L * gap * sigma2 / (n * T)) ** 0.5, L * gap / T], over="*")
 '''
 NEXT = (
     "check",

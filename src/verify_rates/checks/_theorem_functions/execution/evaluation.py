@@ -13,7 +13,15 @@ import numpy as np
 from verify_rates.checks._theorem_functions.execution.digits import to_doubles
 from verify_rates.checks._theorem_functions.execution.functions import Skip
 from verify_rates.checks._theorem_functions.execution.let import DEPENDS_ON_A_MEAN, Let
-from verify_rates.checks._theorem_functions.execution.trial import TOO_LONG, MeanKey, Path, Sides, Trial, Value
+from verify_rates.checks._theorem_functions.execution.trial import (
+    TOO_LONG,
+    EarlyEnd,
+    MeanKey,
+    Path,
+    Sides,
+    Trial,
+    Value,
+)
 from verify_rates.errors import UsageError
 
 MOST_PASSES = 5  # an E inside an E takes one more
@@ -102,6 +110,8 @@ def _walk(program: Program, trial: Trial, path: Path) -> Path:
     trial.spend(5)
     try:
         program(Let(trial, path))
+    except EarlyEnd:
+        pass
     except Exception as error:
         if path.unmet:  # the assumption was meant to prevent this
             raise Skip(path.unmet) from None

@@ -12,7 +12,16 @@ from verify_rates.checks._theorem_functions.execution.chance import Chance
 from verify_rates.checks._theorem_functions.execution.digits import Precise, to_double
 from verify_rates.checks._theorem_functions.execution.functions import Skip, norm
 from verify_rates.checks._theorem_functions.execution.suprema import Expression, find_supremum
-from verify_rates.checks._theorem_functions.execution.trial import MeanKey, Path, Sides, Site, Statement, Trial, Value
+from verify_rates.checks._theorem_functions.execution.trial import (
+    EarlyEnd,
+    MeanKey,
+    Path,
+    Sides,
+    Site,
+    Statement,
+    Trial,
+    Value,
+)
 from verify_rates.errors import UsageError
 
 DEPENDS_ON_A_MEAN = "the course of the run depends on an expectation"
@@ -138,6 +147,11 @@ class Let(Chance):
         found = self._path.sides.setdefault(statement.name, [])
         if math.isfinite(scale) and (statement.over is None or total > 0):
             found.append(Sides(numbers[0], total, tuple(numbers[1:]), scale))
+        elif numbers[0] > max(total, 0):
+            fault = "an infinite left side" if math.isinf(numbers[0]) else "a bound that is not positive"
+            self._trial.omitted = f"{statement.name} has {fault}"
+        if self._trial.end == (statement.name, len(found)):
+            raise EarlyEnd
 
 
 def _read_side(side: float | np.ndarray, statement: Statement) -> float:

@@ -25,6 +25,10 @@ Site = tuple[int, int]  # a call in the source: the id of its code, and its inst
 MeanKey = tuple[Site, tuple[int, ...], int]  # a call of E: its site, the given draws, and its number on the path
 
 
+class EarlyEnd(BaseException):
+    """The path has reached ``Trial.end``."""
+
+
 class Statement(NamedTuple):
     """A lemma or theorem.  ``over`` is None unless it hides a constant."""
 
@@ -92,6 +96,7 @@ class Trial:
     fixed: Mapping[str, float] = field(default_factory=dict)
     number: Callable[[float], float] = float  # makes the numbers of the run, which may have more digits
     shows: bool = False  # whether `shown` is filled
+    end: tuple[str, int] | None = None  # a statement, and the number of its calls after which a path ends
     work: int = 0
     longest: int = 1  # the most work on one path
     largest_integer: int = 1
@@ -104,6 +109,7 @@ class Trial:
     functions: list[list[Function]] = field(default_factory=list)
     codes: dict[Site, CodeType] = field(default_factory=dict)
     premise: str = ""  # what the run has used without a proof
+    omitted: str = ""  # why some call of a statement was not judged
     assumes_of_chance: bool = False
     existing: str = ""  # the name in `let.exists`
     halvings: float = 0  # of that value, from its upper limit

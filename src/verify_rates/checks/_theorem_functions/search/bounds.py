@@ -19,6 +19,7 @@ from verify_rates.checks._theorem_functions.search.local_search import (
     Score,
     Scored,
 )
+from verify_rates.checks._theorem_functions.search.runner import MOST_WORK
 
 # Scores come in tiers, and a logarithm ranks the cases within each.
 BROKEN, TERM_IS_NEEDED, LEFT_IS_ZERO, NOT_REACHED = 200, 100, -300, -1000
@@ -117,7 +118,7 @@ def follow_lead(search: LocalSearch, lead: Case) -> None:
         run = search.attempt(case, limit)
         return (_score_instances(search, run.sides(search.name), WHOLE, shuns_ties=False), run) if run else DROPPED
 
-    if first := search.attempt(lead, limit=50_000):
+    if first := search.attempt(lead, MOST_WORK):
         limit = max(1000, 2 * first.trial.work, 30 * len(first.paths))
         _sharpen_and_accuse(search, lead, score)
 

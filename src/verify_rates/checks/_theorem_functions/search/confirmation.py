@@ -13,12 +13,20 @@ from verify_rates.checks._theorem_functions.execution.evaluation import Evaluati
 from verify_rates.checks._theorem_functions.execution.functions import Skip
 from verify_rates.checks._theorem_functions.execution.trial import RTOL, Sides
 from verify_rates.checks._theorem_functions.execution.values import read_choices
-from verify_rates.checks._theorem_functions.search.runner import MOST_OUTCOMES, MOST_WORK, NeedsDoubles, Runner
+from verify_rates.checks._theorem_functions.search.runner import (
+    MOST_OUTCOMES,
+    MOST_WORK,
+    UNFINISHED,
+    NeedsDoubles,
+    Runner,
+)
 from verify_rates.checks._theorem_functions.search.samples import is_refuted_by
 
 AGREEMENT = 0.01  # of the excess, between doubles and 80 digits
 BATCHES, BATCH = 16, 4  # of the first look at samples
 STANDARD_ERRORS = 6  # make a violation worth reporting without a proof
+FEWEST_SAMPLES = 8  # of a long run; they refute a bound that each of them exceeds some twenty times
+SUSPICIOUS_RATIO = 1.5  # the mean of a few samples seldom errs by so much twice
 UNSEEN_OUTCOMES = (
     "it was seen in samples only, and a rare outcome could undo it "
     "(samples refute only an E of a norm, a gap or abs(...), against a bound without E)"
@@ -37,6 +45,7 @@ class Violation:
     samples: Sequence[int]  # their seeds; none if all outcomes were summed
     evidence: str
     doubt: str = ""
+    is_clear: bool = True  # otherwise it may be luck or rounding, and only rules out a pass
 
 
 def draw_seeds(rng: Random, count: int) -> list[int]:
@@ -46,6 +55,7 @@ def draw_seeds(rng: Random, count: int) -> list[int]:
 def confirm(runner: Runner, case: Case, name: str, seed: int) -> Violation | None:
     """Return None if the violation goes away with more digits or fresh samples."""
     rng = Random(seed)
+    seen = None
     try:
         plain = runner.run(case, MOST_WORK, MOST_OUTCOMES, draw_seeds(rng, 2), shows=True)
         values = read_choices(plain.trial)
@@ -57,7 +67,9 @@ def confirm(runner: Runner, case: Case, name: str, seed: int) -> Violation | Non
             precise = runner.repeat_precisely(plain)
         except NeedsDoubles as reason:
             return replace(found, doubt=str(reason))
-    except Skip:
+    except Skip as skip:
+        if seen and seen.sides.is_broken and str(skip) in UNFINISHED:
+            return replace(seen, doubt=f"it could not be confirmed, since {skip}", is_clear=False)
         return None
 
     pairs = list(zip(plain.sides(name), precise.sides(name), strict=False))
@@ -87,7 +99,8 @@ def _test_samples(runner: Runner, plain: Evaluation, name: str, seen: Violation,
 
     affordable = MOST_WORK // plain.trial.longest
     if affordable < BATCHES * BATCH:
-        return None
+        seeds = draw_seeds(rng, max(affordable, FEWEST_SAMPLES))
+        return _judge_few_samples(runner, sample(seeds), name, replace(seen, samples=seeds))
     excesses = []
     for count in range(1, BATCHES + 1):
         excesses.append(sample(draw_seeds(rng, BATCH)).worst(name).excess)
@@ -105,4 +118,19 @@ def _test_samples(runner: Runner, plain: Evaluation, name: str, seen: Violation,
             return replace(found, evidence=f"{found.evidence}, with an error probability below 1e-6")
     is_clear = worst.excess > STANDARD_ERRORS * np.std(excesses) * (BATCH / len(seeds)) ** 0.5
     has_rare_draw = min(path.rarest for path in samples.paths) * len(seeds) < 5
-    return replace(found, doubt=UNSEEN_OUTCOMES) if is_clear and not has_rare_draw else None
+    if is_clear and not has_rare_draw:
+        return replace(found, doubt=UNSEEN_OUTCOMES)
+    if worst.ratio > SUSPICIOUS_RATIO:
+        return replace(found, doubt="the samples vary too much to confirm it", is_clear=False)
+    return None
+
+
+def _judge_few_samples(runner: Runner, samples: Evaluation, name: str, seen: Violation) -> Violation | None:
+    """Refute from the few samples that a long run allows, or else keep the case in doubt."""
+    violation = replace(seen, sides=samples.worst(name), evidence=f"{len(seen.samples)} fresh samples")
+    if is_refuted_by(samples, runner, name):
+        return replace(violation, evidence=f"{violation.evidence}, with an error probability below 1e-6")
+    is_repeated = abs(violation.sides.excess - seen.sides.excess) < seen.sides.excess / 10
+    if violation.sides.ratio < SUSPICIOUS_RATIO and not is_repeated:  # samples exceed a tight bound half of the time
+        return None
+    return replace(violation, doubt=f"the run is too long for more than {violation.evidence}", is_clear=False)

@@ -7,14 +7,13 @@ from typing import NamedTuple
 
 from verify_rates.checks._theorem_functions.execution.cases import Case
 from verify_rates.checks._theorem_functions.execution.trial import Statement
-from verify_rates.checks._theorem_functions.search.confirmation import Violation
+from verify_rates.checks._theorem_functions.search.confirmation import SUSPICIOUS_RATIO, Violation
 from verify_rates.checks._theorem_functions.search.moves import DIMENSIONS
 
 FEWEST_CASES = 50
 LARGE_CONSTANT = 1e4  # gives no pass, but is no sign of a fault: a few unstable first steps need more
 LEAST_RATIO = 0.01  # below it, a hundredth of the bound would have passed too
 SAMPLED_EXCESS = 1.05  # a smaller ratio in samples counts as "about 1"
-SUSPICIOUS_RATIO = 1.5  # the mean of a few samples seldom errs by so much twice
 MOST_ROUNDING = 1e-7  # a larger excess is always looked at
 WHOLE = -1  # in place of a term's number: the whole right side
 
@@ -25,6 +24,15 @@ class Growth(NamedTuple):
     values: list[dict[str, object]]
     constants: list[float]
     is_exact: bool
+    parameter: str = ""  # the choice that drives the family, if it is known
+    law: str = ""  # the powers along the family, as a clause
+
+
+class Suspicion(NamedTuple):
+    """A case that speaks against a statement, but could not be settled."""
+
+    reason: str
+    values: dict[str, object]
 
 
 @dataclass
@@ -40,6 +48,9 @@ class Finding:
     larger_violation: Violation | None = None  # with no size at its lower limit
     has_tried_larger: bool = False
     growth: Growth | None = None
+    suspicion: Suspicion | None = None
+    is_formula: bool = False  # whether it is an order between two formulas, which needs no run
+    parameters: list[str] = field(default_factory=list)  # the numbers on which an order's constant must not depend
     hardest: tuple[float, dict[str, object]] = (0.0, {})  # a large hidden constant, and the choices that need it
     starts: dict[tuple[int, int], tuple[float, Case]] = field(default_factory=dict)  # the best, by term and style
     lead: Case | None = None  # a violation that was seen on the way to another statement
@@ -64,8 +75,12 @@ class Finding:
     @property
     def weakness(self) -> str:
         """Why the search is too weak for a pass; empty if it is not."""
+        if self.suspicion:
+            return self.suspicion.reason
         if self.has_large_constant:
             return f"its hidden constant would have to exceed {self.reach(WHOLE):.2g}, but no steady growth was found"
+        if self.is_formula:
+            return ""
         if self.cases < FEWEST_CASES:
             sides = "two finite sides" if self.statement.over is None else "a positive bound and a finite left side"
             return f"only {self.cases} cases gave it {sides}"
@@ -84,7 +99,12 @@ class Finding:
         def rank(one: Violation) -> tuple[bool, bool, int, int]:
             return bool(one.doubt), bool(one.samples), sum(one.sizes.values()), len(one.case)
 
-        self.violation = min(self.violation or violation, violation, key=rank)
+        if violation.is_clear:
+            self.violation = min(self.violation or violation, violation, key=rank)
+        elif not self.suspicion:
+            sides = violation.sides
+            reason = f"one case gave {sides.left:.4g} against the bound {sides.right:.4g}, but {violation.doubt}"
+            self.suspicion = Suspicion(reason, violation.values)
 
     def merge(self, other: Finding) -> None:
         """Add what a task has found."""
@@ -101,5 +121,6 @@ class Finding:
         self.larger_violation = self.larger_violation or other.larger_violation
         self.has_tried_larger |= other.has_tried_larger
         self.growth = self.growth or other.growth
+        self.suspicion = self.suspicion or other.suspicion
         self.hardest = max(self.hardest, other.hardest, key=lambda pair: pair[0])
         self.lead = self.lead or other.lead

@@ -13,15 +13,16 @@ from verify_rates.checks._theorem_functions.execution.functions import Skip
 from verify_rates.checks._theorem_functions.execution.trial import Sides
 from verify_rates.checks._theorem_functions.execution.values import read_choices
 from verify_rates.checks._theorem_functions.search import moves
-from verify_rates.checks._theorem_functions.search.confirmation import confirm, draw_seeds
+from verify_rates.checks._theorem_functions.search.confirmation import SUSPICIOUS_RATIO, confirm, draw_seeds
 from verify_rates.checks._theorem_functions.search.findings import (
     LARGE_CONSTANT,
     MOST_ROUNDING,
     SAMPLED_EXCESS,
     WHOLE,
     Finding,
+    Suspicion,
 )
-from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, NeedsDoubles, Runner
+from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, UNFINISHED, NeedsDoubles, Runner
 
 CLEAR_RATIO = 2  # a counterexample need not exceed the bound by more
 MIN_GAIN = 0.02  # of a logarithm, to count as progress
@@ -157,7 +158,9 @@ class LocalSearch:
                 repeats = [run, many, self.runner.repeat_precisely(few)]
         except NeedsDoubles:
             known, repeats = self.aim.estimated, [run]
-        except Skip:
+        except Skip as skip:
+            if self.aim.statement.over and str(skip) in UNFINISHED and run.worst(self.name).ratio > LARGE_CONSTANT:
+                self.suspect(run, f"one case needs a very large constant, but could not be repeated, since {skip}")
             return
         shares = [self._measure(repeat) for repeat in repeats]
         constant = min(share[WHOLE] for share in shares)
@@ -170,6 +173,15 @@ class LocalSearch:
         is_hardest = self.aim.statement.over is not None and constant > max(LARGE_CONSTANT, self.aim.hardest[0])
         if is_hardest and (shown := self.runner.attempt(run.trial.case, MOST_WORK, (1,), outcomes=0, shows=True)):
             self.aim.hardest = constant, read_choices(shown.trial)
+        if self.aim.statement.over is None and constant > (1 + MOST_ROUNDING if run.is_exact else SUSPICIOUS_RATIO):
+            self.suspect(run, "some runs exceeded the bound, but could not be confirmed")
+
+    def suspect(self, run: Evaluation, reason: str) -> None:
+        """Rule out a pass, and keep the case for the answer."""
+        if not (self.aim.suspicion or self.aim.is_flagged):
+            aside = Runner(self.runner.theorem, self.runner.price)  # showing a case takes no work from the search
+            aside.attempt(run.trial.case, run.trial.longest, (1,), outcomes=0, shows=True)
+            self.aim.suspicion = Suspicion(reason, read_choices(aside.last_trial))
 
     def _measure(self, run: Evaluation) -> dict[int, float]:
         if self.aim.statement.over is not None:
@@ -191,15 +203,21 @@ class LocalSearch:
                 found = small if small and (found.doubt or not small.doubt) else found
         else:  # it shrinks first, since that often makes it exact
             seeds = draw_seeds(self.rng, 16)
+            seeds = seeds[: max(2, MOST_WORK // run.trial.longest - 4)]  # some paths run twice, to learn the means
             again = self.attempt(run.trial.case, min(MOST_WORK, 40 * run.trial.longest), seeds)
-            if not again or again.worst(self.name).ratio < 1.05:
+            if not again and self.runner.last_drop in UNFINISHED and run.worst(self.name).ratio > CLEAR_RATIO:
+                self.suspect(run, f"samples exceeded the bound, but were not repeated, since {self.runner.last_drop}")
+            if not again or again.worst(self.name).ratio < SAMPLED_EXCESS:
                 return False
-            found = confirm(self.runner, self._shrink(again, seeds), self.name, first)
+            case = self._shrink(again, seeds)
+            found = confirm(self.runner, case, self.name, first)
+            if found and not found.is_clear and case != again.trial.case:  # shrinking has used up the margin
+                found = confirm(self.runner, again.trial.case, self.name, second) or found
         if found and not self.floors:
             self.aim.keep(found)
         elif found and not found.doubt:
             self.aim.larger_violation = found
-        return found is not None
+        return found is not None and found.is_clear
 
     def _shrink(self, run: Evaluation, seeds: Sequence[int]) -> Case:
         """Drop coordinates and round the rest, while the violation stays clear."""

@@ -32,6 +32,12 @@ def list_sizes(choices: Choices) -> list[str]:
     return [name for name in counts if name not in DIMENSIONS]
 
 
+def list_parameters(choices: Choices) -> list[str]:
+    """Return the choices whose powers a bound may have: all but vectors, the parts of functions, and single delays."""
+    numbers = {name: one for name, one in choices.items() if "." not in name and one.range != SIGNED}
+    return [name for name, one in numbers.items() if () in one.values or one.range.high <= 1]
+
+
 def list_vectors(choices: Choices) -> list[str]:
     return [name for name, choice in choices.items() if choice.range == SIGNED and "." not in name]
 

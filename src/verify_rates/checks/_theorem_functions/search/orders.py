@@ -19,7 +19,7 @@ from verify_rates.checks._theorem_functions.search import moves
 from verify_rates.checks._theorem_functions.search.confirmation import draw_seeds
 from verify_rates.checks._theorem_functions.search.findings import WHOLE, Growth
 from verify_rates.checks._theorem_functions.search.local_search import DROPPED, TINY, LocalSearch, Scored, note
-from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, OVERFLOW
+from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, OVERFLOW, UNFINISHED, NeedsDoubles
 
 STRIDE = math.log(4)
 MIN_EXPONENT = 0.15  # slower growth may be a logarithm
@@ -192,8 +192,10 @@ def keep_growth(search: LocalSearch, runs: Sequence[Evaluation], probe: Evaluati
         precise = runner.repeat_precisely(plain, hasty=True)
         if not math.isclose(precise.worst(search.name).ratio, plain.worst(search.name).ratio, rel_tol=0.1):
             return
-        shown = [runner.run(run.trial.case, MOST_WORK, 0, seeds=(1,), shows=True).trial.shown for run in runs]
-    except Skip:
+        shown = [runner.run(run.trial.case, 2 * MOST_WORK, 0, seeds=(1,), shows=True).trial.shown for run in runs]
+    except Skip as skip:
+        if isinstance(skip, NeedsDoubles) or str(skip) in UNFINISHED:
+            search.suspect(runs[-1], f"its hidden constant grew to {runs[-1].worst(search.name).ratio:.3g}, but {skip}")
         return
     values = [{name: to_data(value) for name, value in one.items()} for one in shown]
     search.aim.growth = Growth(values, [run.worst(search.name).ratio for run in runs], runs[-1].is_exact)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import inspect
 import os
 import re
@@ -13,6 +14,7 @@ import traceback
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
+from functools import cached_property
 from types import FrameType
 
 from verify_rates.checks._theorem_functions.execution.cases import Case, Choices
@@ -20,8 +22,8 @@ from verify_rates.checks._theorem_functions.execution.digits import many_digits,
 from verify_rates.checks._theorem_functions.execution.evaluation import Evaluation, evaluate
 from verify_rates.checks._theorem_functions.execution.functions import Skip
 from verify_rates.checks._theorem_functions.execution.let import Let
-from verify_rates.checks._theorem_functions.execution.trial import Statement, Trial
-from verify_rates.checks._theorem_functions.source import list_functions
+from verify_rates.checks._theorem_functions.execution.trial import TOO_LONG, Statement, Trial
+from verify_rates.checks._theorem_functions.source import list_functions, read_listings
 from verify_rates.checks._theorem_functions.theorem import Theorem
 from verify_rates.errors import UsageError
 
@@ -29,6 +31,9 @@ MOST_OUTCOMES = 512
 MOST_WORK = 200_000  # of one case
 OVERFLOW = "a number overflows"
 TOO_SLOW = "a run took far longer than its counted work"
+TOO_DEEP = "the recursion is too deep"
+UNFINISHED_LOOP = "did not finish the loop in line"
+UNFINISHED = (TOO_LONG, TOO_SLOW, TOO_DEEP, OVERFLOW)  # such a case may well meet all assumptions
 # CPU seconds, fitted to the programs in benchmarks/ on a 2 GHz Xeon.
 SECONDS_PER_WORK = 8e-6
 SECONDS_PER_INSTRUCTION = 2.5e-7  # of the user's code, with the NumPy that it calls
@@ -49,6 +54,10 @@ class Runner:
     def __init__(self, theorem: Theorem, price: float = SECONDS_PER_WORK) -> None:
         self.theorem, self.price = theorem, price
         self.spent = 0.0
+        self.end: tuple[str, int] | None = None  # see Trial.end
+        self.last_trial = Trial({}, 0)  # has the choices of a run that did not finish, too
+        self.last_drop = ""
+        self.last_loop = 0  # the line of the open loop in which the last dropped run was stopped, if any
         self._began = time.thread_time()
         self.choices: Choices = {}
         self.statements: list[Statement] = []
@@ -64,10 +73,34 @@ class Runner:
         if outcomes is None:
             outcomes = len(seeds) or min(MOST_OUTCOMES, int(limit) // 30)
         try:
-            return self.run(case, limit, outcomes, seeds, hasty=True, shows=shows)
+            run = self.run(case, limit, outcomes, seeds, hasty=True, shows=shows)
         except Skip as skip:
-            self.dropped[str(skip)] += 1
+            self._count_drop(skip)
             return None
+        if run.trial.omitted:
+            self.dropped[run.trial.omitted] += 1
+        return run
+
+    def _count_drop(self, skip: Skip) -> None:
+        self.last_drop, self.last_loop = str(skip), 0
+        if self.last_drop in UNFINISHED and self.open_loops:
+            frames = traceback.walk_tb((skip.__context__ or skip).__traceback__)
+            self.last_loop = max(self.open_loops.get((frame.f_code.co_filename, line), 0) for frame, line in frames)
+        is_in_loop = self.last_loop and self.last_drop != TOO_SLOW  # the clock has a caveat of its own
+        self.dropped[f"the run {UNFINISHED_LOOP} {self.last_loop}" if is_in_loop else self.last_drop] += 1
+
+    @cached_property
+    def open_loops(self) -> dict[tuple[str, int], int]:
+        """The first line of each loop without a fixed length, by the file and line of the code in it."""
+        loops = {}
+        for listing in read_listings(self.theorem):
+            offset = listing.first_line - 1
+            for node in ast.walk(ast.parse(listing.text)):
+                exits = (isinstance(inner, (ast.Break, ast.Return)) for inner in ast.walk(node))
+                if isinstance(node, ast.While) or (isinstance(node, ast.For) and any(exits)):
+                    for line in range(node.lineno, (node.end_lineno or node.lineno) + 1):
+                        loops[listing.file, offset + line] = offset + node.lineno
+        return loops
 
     def run(
         self,
@@ -81,6 +114,7 @@ class Runner:
     ) -> Evaluation:
         """Evaluate a case.  Raise Skip if it says nothing, and UsageError if the user's code fails."""
         trial = Trial(case, limit, self.theorem.fixed, shows=shows)
+        self.last_trial = trial
         try:
             return self._evaluate(trial, outcomes, seeds, hasty)
         except (Exception, SystemExit) as error:
@@ -104,6 +138,7 @@ class Runner:
             raise NeedsDoubles(f"{self._locate(error)} does not run with 80 digits, so it may be rounding") from None
 
     def _evaluate(self, trial: Trial, outcomes: int, seeds: Sequence[int], hasty: bool) -> Evaluation:
+        trial.end = self.end
         is_precise = trial.number is not float
         price = self.price * COST_OF_DIGITS if is_precise else self.price
         loops = replacing(self.namespaces, lambda space: {"range": space.get("range", trial.count_range)})
@@ -173,6 +208,8 @@ class Runner:
         text = str(error)
         if isinstance(error, (OverflowError, MemoryError)) or text.startswith("overflow"):
             raise Skip(OVERFLOW)
+        if isinstance(error, RecursionError):
+            raise Skip(TOO_DEEP)
         undefined = Skip(f"{self._locate(error)} gives an undefined number")
         if isinstance(error, FloatingPointError):  # plain NumPy would only warn
             raise undefined

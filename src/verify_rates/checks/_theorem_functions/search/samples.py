@@ -20,12 +20,13 @@ from verify_rates.checks._theorem_functions.execution.evaluation import Evaluati
 from verify_rates.checks._theorem_functions.execution.functions import Skip
 from verify_rates.checks._theorem_functions.execution.let import Let, Terms
 from verify_rates.checks._theorem_functions.execution.suprema import Symbol
-from verify_rates.checks._theorem_functions.execution.trial import MeanKey, Path, Statement, Trial, Value
+from verify_rates.checks._theorem_functions.execution.trial import ATOL, MeanKey, Path, Statement, Trial, Value
 from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, Runner
 from verify_rates.checks._theorem_functions.search.signs import is_never_negative
 from verify_rates.checks._theorem_functions.source import assumes_in_a_branch, read_listings
 
 LEVEL = 1e-9  # a search makes fewer than 1000 tests of a statement, so its level is 1e-6
+MOST_HALVINGS = 60  # one huge sample of a diverging run lifts the mean far above any bound
 STAKES = np.array([0.03, 0.1, 0.3, 0.6, 0.95])
 
 
@@ -50,7 +51,9 @@ def is_refuted_by(samples: Evaluation, runner: Runner, name: str) -> bool:
 def bound_mean(values: np.ndarray, level: float) -> float:
     """Return a lower confidence bound for the mean of a nonnegative variable, by bisection."""
     low, high = 0.0, float(values.mean())
-    for _ in range(12 if high > 0 else 0):
+    for halvings in range(MOST_HALVINGS if high > ATOL else 0):
+        if halvings >= 12 and low > 0:
+            break
         middle = (low + high) / 2
         log_wealth = np.log1p(np.outer(STAKES, np.maximum(values, 0) / middle - 1)).sum(axis=1).max()
         if log_wealth > math.log(len(STAKES) / level):

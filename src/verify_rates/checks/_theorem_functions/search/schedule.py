@@ -22,9 +22,13 @@ from verify_rates.checks._theorem_functions.execution.evaluation import Evaluati
 from verify_rates.checks._theorem_functions.execution.trial import Statement
 from verify_rates.checks._theorem_functions.search import moves
 from verify_rates.checks._theorem_functions.search.bounds import TIGHT, climb_bound, follow_lead, scan_medium_cases
+from verify_rates.checks._theorem_functions.search.corners import SOURCES, sweep_corners
+from verify_rates.checks._theorem_functions.search.early_lemmas import search_early_lemma
 from verify_rates.checks._theorem_functions.search.findings import WHOLE, Finding
+from verify_rates.checks._theorem_functions.search.formulas import compare_formulas
 from verify_rates.checks._theorem_functions.search.local_search import LocalSearch, note
 from verify_rates.checks._theorem_functions.search.long_runs import LongRuns, weigh_horizons
+from verify_rates.checks._theorem_functions.search.open_loops import probe_open_loops
 from verify_rates.checks._theorem_functions.search.orders import climb_order
 from verify_rates.checks._theorem_functions.search.runner import TOO_SLOW, Runner, merge_in_order
 from verify_rates.checks._theorem_functions.source import refuse_own_chance
@@ -39,8 +43,11 @@ LOOSE = 0.1  # a bound that short runs stay this far below will fail, if at all,
 MEDIUM_SHARE = 0.08  # of the work, if some bound is tight
 FINAL_WEIGHT = 3  # the last explicit bound and each order get this many times the work of a lemma
 SURVEY_CASES = 400
+# These shares come on top of the work, since the climbs lose findings with less.
+CORNER_SHARE, EARLY_SHARE, LOOP_SHARE = 0.2, 0.08, 0.04
+MOST_OVERRUN, SPARE_SECONDS = 1.3, 5  # no sweep starts later, since confirming a long run may take seconds
 
-Stage = Literal["short", "medium", "long", "larger"]
+Stage = Literal["short", "medium", "long", "larger", "corners", "early", "loops"]
 
 
 class Task(NamedTuple):
@@ -48,6 +55,7 @@ class Task(NamedTuple):
     stage: Stage
     seed: int
     seconds: float
+    source: str = ""  # of the error, in a sweep of corners
 
 
 @dataclass
@@ -83,6 +91,9 @@ class Knowledge:
             if any(statement.name == wanted or fnmatchcase(statement.name, wanted) for wanted in theorem.only or "*")
         ]
 
+    def list_standing_bounds(self, theorem: Theorem) -> list[str]:
+        return [one.statement.name for one in self.select(theorem) if one.statement.over is None and not one.violation]
+
 
 Distribute = Callable[[Callable[[Task], Knowledge], Sequence[Task]], Iterable[tuple[Task, Knowledge | None]]]
 
@@ -99,6 +110,7 @@ class Search:
         self.theorem, self._rng = theorem, Random(seed)
         self.known = _survey(theorem, self._rng)
         self._is_spent = False
+        self._sweeps: list[Task] | None = None  # those that are still to come
         self._turns: Counter[tuple[str, Stage]] = Counter()
 
     def run(self, distribute: Distribute = _run_here, tell: Callable[[Finding], None] = lambda finding: None) -> None:
@@ -126,7 +138,9 @@ class Search:
         known, budget = self.known, self.theorem.seconds
         findings = known.select(self.theorem)
         seconds = min(TASK_SECONDS, budget / (2 * len(findings) + 2))
-        unsettled = [finding for finding in findings if not (finding.is_refuted or finding.growth)]
+        unsettled = [
+            finding for finding in findings if not (finding.is_refuted or finding.growth or finding.is_formula)
+        ]
         unserved = [finding for finding in unsettled if not self._turns[finding.statement.name, "short"]]
         if leads := [finding for finding in unserved if finding.lead is not None]:
             return [self._make_task(finding, "short", seconds) for finding in leads]
@@ -135,9 +149,8 @@ class Search:
             last = [self._make_task(finding, "short", seconds) for finding in unserved]
             last += [self._make_task(finding, "short", seconds=0) for finding in led if not self._is_spent]
             self._is_spent = True
-            return last
-        if known.cpu_seconds > 5 + 2 * budget:
-            known.dropped[TOO_SLOW] += 1
+            return last or self._plan_sweeps(unsettled)
+        if self._is_late():
             return []
 
         def service(finding: Finding) -> float:
@@ -163,6 +176,30 @@ class Search:
             chance = 0.9 if is_loose else 0.55
             is_long = may_be_long and (not self._turns[name, "long"] or self._rng.random() < chance)
             tasks.append(self._make_task(finding, "long" if is_long else "short", seconds))
+        return tasks
+
+    def _plan_sweeps(self, unsettled: list[Finding]) -> list[Task]:
+        """Return the next two of the searches that follow the climbs."""
+        known, budget = self.known, self.theorem.seconds
+        names = [finding.statement.name for finding in unsettled if not finding.is_flagged]
+        if not names or known.spent > MOST_OVERRUN * budget + SPARE_SECONDS or self._is_late():
+            return []
+        sweeps = self._list_sweeps(names[-1]) if self._sweeps is None else self._sweeps
+        self._sweeps, self._is_spent = sweeps[2:], False  # their leads get a round too
+        return sweeps[:2]
+
+    def _is_late(self) -> bool:
+        if is_late := self.known.cpu_seconds > 5 + 2 * self.theorem.seconds:
+            self.known.dropped[TOO_SLOW] += 1
+        return is_late
+
+    def _list_sweeps(self, last: str) -> list[Task]:
+        budget, draw_seed = self.theorem.seconds, partial(self._rng.getrandbits, 48)
+        tasks = [Task(last, "loops", draw_seed(), LOOP_SHARE * budget)] if Runner(self.theorem).open_loops else []
+        if self.known.choices and (bounds := self.known.list_standing_bounds(self.theorem)):
+            seconds = CORNER_SHARE * budget / len(SOURCES)
+            tasks += [Task(bounds[-1], "corners", draw_seed(), seconds, source) for source in SOURCES]
+            tasks += [Task(name, "early", draw_seed(), EARLY_SHARE * budget / len(bounds)) for name in bounds]
         return tasks
 
     def _wants_larger(self, finding: Finding) -> bool:
@@ -208,8 +245,15 @@ def _survey(theorem: Theorem, rng: Random) -> Knowledge:
             visit(moves.draw_case(runner.choices, rng) | sizes)
             visit(moves.draw_one_source(runner.choices, rng) | sizes)
     _require_known_names(runner, numbers)
-    for name in findings:
+    for name, finding in findings.items():
         _record_closest(LocalSearch(runner, findings, name, rng, seconds=0), exact)
+        if finding.statement.over is not None:
+            finding.parameters = list(filter(finding.statement.ranges_over, moves.list_parameters(runner.choices)))
+            if not runner.open_loops:  # at astronomic sizes they would not end
+                compare_formulas(runner, finding)
+            if finding.is_formula and exact:
+                hardest = max(exact, key=lambda run: run.worst(name).ratio)
+                LocalSearch(runner, findings, name, rng, seconds=0).record(hardest)
 
     by_range = {statement.over: statement for statement in runner.statements}  # the last of each kind stands for all
     weights = {over: weigh_horizons(runner, statement, rng) for over, statement in by_range.items()}
@@ -253,14 +297,14 @@ def _perform(theorem: Theorem, known: Knowledge, task: Task) -> Knowledge:
     runner.choices = dict(known.choices)
     findings = {name: replace(copy.deepcopy(finding), cases=0) for name, finding in known.findings.items()}
     try:
-        _search(LocalSearch(runner, findings, task.name, Random(task.seed), task.seconds), known, task.stage)
+        _search(LocalSearch(runner, findings, task.name, Random(task.seed), task.seconds), known, task)
     except UsageError as mistake:
         return replace(_gather(runner, findings, began), mistake=str(mistake))
     return _gather(runner, findings, began)
 
 
-def _search(search: LocalSearch, known: Knowledge, stage: Stage) -> None:
-    aim, rng = search.aim, search.rng
+def _search(search: LocalSearch, known: Knowledge, task: Task) -> None:
+    aim, rng, stage = search.aim, search.rng, task.stage
     horizons = known.horizons.get(search.name, {})
     if stage == "larger" and aim.violation:
         aim.has_tried_larger = True
@@ -273,6 +317,12 @@ def _search(search: LocalSearch, known: Knowledge, stage: Stage) -> None:
     elif aim.lead is not None:
         follow_lead(search, aim.lead)
 
+    if stage == "corners":
+        return sweep_corners(search, known.list_standing_bounds(search.runner.theorem), task.source, horizons)
+    if stage == "early":
+        return search_early_lemma(search)
+    if stage == "loops":
+        return probe_open_loops(search)
     while search.runner.spent < search.seconds:
         if aim.larger_violation if stage == "larger" else aim.is_refuted or aim.growth:
             return
