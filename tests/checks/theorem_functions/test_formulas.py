@@ -52,7 +52,7 @@ def checked(function, bad):
     [
         (local_steps, "like s^0.5 along H ~ s, T ~ s^3"),
         (momentum, "like s^0.083 along T ~ s"),
-        (linear_rate, "like s along delta ~ s^-1, eps ~ s^-1"),
+        (linear_rate, "like s^0.02 along eps ~ s^-1"),  # 1 - sqrt(2) log(2), at delta = 1/2
         (logarithm, "logarithmically along T ~ s"),
         (rounds, "like s along H ~ s, T ~ s"),
     ],
