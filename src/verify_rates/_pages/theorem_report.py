@@ -8,6 +8,7 @@ from html import escape
 from verify_rates._pages.markup import embedded
 from verify_rates.checks._theorem_functions.answer import COMPARE, Answer, describe_evidence, write_sizes
 from verify_rates.checks._theorem_functions.execution.values import write_choices
+from verify_rates.checks._theorem_functions.review import write_review
 from verify_rates.checks.reports._statements import StatementResult
 from verify_rates.checks.reports.report import HTML_COLOURS, SYMBOLS
 
@@ -23,8 +24,9 @@ def write_overview(answer: Answer, results: Sequence[StatementResult]) -> str:
             verdicts = "<br>".join(map(_write_verdict, here))
             rows.append(f"<tr><td>{verdicts}</td><td>{number}</td><td><code>{escape(line)}</code></td></tr>")
     assumed = "".join(f"<li><code>{escape(text)}</code></li>" for text in answer.assumptions)
+    review = f"<h2>For the review</h2><p>{escape(text)}</p>" if (text := write_review(answer)) else ""
     return (
-        f"<p>{escape(answer.write_review())}</p><h2>The function <code>{escape(answer.theorem.name)}</code></h2>"
+        f"{review}<h2>The function <code>{escape(answer.theorem.name)}</code></h2>"
         f"<div class=wide><table class=listing>{''.join(rows)}</table></div>"
         f"<h3>Assumptions, as typed</h3><ul>{assumed}</ul><p>{COMPARE}</p>"
         f"<p>{escape(' '.join(answer.list_caveats()))}</p>"

@@ -248,9 +248,11 @@ def test_the_answer_reports_what_was_typed():
         adversary.claim("it", steps[0], 3)
         adversary.claim("it", steps[1], 1)
 
-    text = " ".join(checked(renamed).details().split())
-    assert "We assumed: limit <= 2; limit > 1; step <= limit*k." in text
-    assert "We read it as steps[0] <= 3 and steps[1] <= 1." in text and "step (at its first use) = " in text
+    report = checked(renamed)
+    text = " ".join(report.details().split())
+    assert "Assumed limit <= 2; limit > 1; step <= limit*k" in text
+    assert report.results[0].claim.statement == "steps[0] <= 3 and steps[1] <= 1"
+    assert "step (at its first use) = " in text
 
 
 def test_a_slip_at_one_step_is_told_from_a_fault_at_all_sizes():

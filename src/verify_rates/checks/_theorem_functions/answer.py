@@ -197,25 +197,6 @@ class Answer:
         if self.dropped[TOO_SLOW]:
             yield "Some runs were stopped by the clock, so the same seed may give another answer."
 
-    def write_review(self) -> str:
-        """Return a paragraph that needs neither the code nor the tool.  It is empty if nothing looks false."""
-        first = self.focus
-        if not first.is_flagged:
-            return ""
-        name, source = first.statement.name, self.theorem.source or "the paper"
-        outcome = "is false" if first.is_refuted else "looks false, though we have no proof"
-        sentences = [f"We ran the algorithm of {source} on small problems."]
-        if self.state(first) != name:
-            sentences.append(f"We read {name} as {self.state(first)}.")
-        sentences += [f"As we read it, {name} {outcome}: {explain(first)}.", write_evidence(first)]
-        if later := [one.statement.name for one in self.findings if one.is_refuted and one is not first]:
-            sentences.append(f"We also have a counterexample to {', '.join(later)}.")
-        sentences += [
-            f"We assumed: {'; '.join(self.assumptions)}.",
-            "Does the paper assume more, perhaps in its prose?",
-        ]
-        return " ".join(sentences)
-
     def _on_dropped_cases(self, judged: int) -> Iterator[str]:
         """A few drops need no word if they break an assumption, or exceed the work that a short climb allows."""
         rest = self.dropped.most_common()
@@ -236,8 +217,7 @@ class Answer:
         return fitting((self._lay_out([self.focus], most) for most in (12, 7, 4, 3)), LINES - 1)
 
     def write_details(self) -> str:
-        whole = self._lay_out(self.findings, most=math.inf)
-        return paragraphs([whole], [wrapped(self.write_review())])
+        return self._lay_out(self.findings, most=math.inf)
 
     def _lay_out(self, shown: list[Finding], most: float) -> str:
         width = min(30, max(len(finding.statement.name) for finding in self.findings))

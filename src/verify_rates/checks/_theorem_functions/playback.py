@@ -58,6 +58,8 @@ def play(theorem: Callable[[Playback], object], name: str, shared: Answers, outc
             for key, value in let.averaged.items():
                 weighted[key].append((probability, value))
         means = {key: sum(p * v for p, v in pairs) / sum(p for p, _ in pairs) for key, pairs in weighted.items()}
+        if len(outcomes) == 1 or not means:
+            break
 
     instances = [sides for let in runs for sides in let.sides[name]]
     broken = [(a, b) for a, b in instances if a - b > 1e-8 * (abs(a) + abs(b)) + 1e-20]

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import ast
 import inspect
+import subprocess
+import symtable
 import sys
 import textwrap
+from collections import ChainMap
 from collections.abc import Callable
 from types import FunctionType, ModuleType
 
@@ -20,10 +23,11 @@ from verify_rates.checks._theorem_functions.execution.trial import Path, Trial
 from verify_rates.checks._theorem_functions.execution.values import write_choices
 from verify_rates.checks._theorem_functions.search.confirmation import Violation
 from verify_rates.checks._theorem_functions.search.runner import MOST_OUTCOMES, MOST_WORK, Runner
-from verify_rates.checks._theorem_functions.source import is_users, read_surroundings
+from verify_rates.checks._theorem_functions.source import is_users, read_listing, read_surroundings, unwrap
 from verify_rates.checks._theorem_functions.theorem import Theorem
 from verify_rates.errors import Unsupported
 
+MOST_SECONDS = 300  # of a script; the longest that a search can find takes about a tenth
 # In the first two lines, Python would take a comment on "Encoding: ..." for the file's encoding.
 SCRIPT = """from __future__ import annotations
 
@@ -95,7 +99,8 @@ def write_script(theorem: Theorem, name: str, violation: Violation) -> str:
 
     header = [f"A counterexample to {name} ({violation.evidence}).", *write_choices(violation.values)]
     copier = _Copier()
-    copier.define(theorem.name, theorem.function)
+    function = theorem.name if theorem.name.isidentifier() else "_theorem"
+    copier.define(function, theorem.function)
     script = SCRIPT.format(
         header="\n".join(f"# {line}" for text in header for line in textwrap.wrap(repr(text)[1:-1], 116)),
         code="\n\n\n".join(filter(None, ["\n".join(sorted(copier.imports)), *copier.definitions])),
@@ -105,12 +110,26 @@ def write_script(theorem: Theorem, name: str, violation: Violation) -> str:
             f"        ({float(path.probability)!r}, {path.draws}, [{', '.join(record[shared:])}]),"
             for path, record in zip(paths, records, strict=True)
         ),
-        function=theorem.name,
+        function=function,
         name=name,
         tools=textwrap.indent("".join(map(_read_body, (functions, playback))), "    "),
         bindings=textwrap.indent("\n".join(copier.bindings), "    "),
     )
+    _require_failure(script)
     return without_folders(script)
+
+
+def _require_failure(script: str) -> None:
+    """Run the script as the authors would, since no reading of Python finds all that a function needs."""
+    try:
+        done = subprocess.run(
+            [sys.executable, "-P", "-"], input=script.encode(), capture_output=True, timeout=MOST_SECONDS
+        )
+    except (OSError, subprocess.TimeoutExpired) as error:
+        raise Unsupported(f"the script could not be tried ({type(error).__name__})") from None
+    if done.returncode:
+        reason = (done.stderr or done.stdout).decode(errors="replace").strip().rpartition("\n")[2]
+        raise Unsupported(f"a copy of the code does not repeat the counterexample ({reason})")
 
 
 def _read_body(module: ModuleType) -> str:
@@ -138,38 +157,54 @@ class _Copier:
             self.bindings.append(f"{name} = _recorded_tools()[{own_name!r}]")
         elif own_name == "verify_rates":
             self.bindings += ["import types", f"{name} = types.SimpleNamespace(**_recorded_tools())"]
-        elif isinstance(value, FunctionType) and is_users(value):
-            self._copy_function(name, value)
-        elif is_users(value):
-            raise Unsupported(f"a script holds only plain functions and data, and {name} is neither")
+        elif isinstance(code := unwrap(value), (FunctionType, type)) and is_users(code):
+            self._copy(name, code)
+            if hasattr(value, "cache_clear"):  # without it, a recursion may take exponential time
+                self.imports.add("import functools")
+                self.definitions.append(f"{name} = functools.cache({name})")
+        elif is_users(value) or (str(home).startswith("verify_rates.") and callable(value)):
+            raise Unsupported(f"a script cannot import {name}; define what it needs in the theorem's file")
         elif isinstance(value, ModuleType):
             self.imports.add(f"import {name}" if name == own_name else f"import {own_name} as {name}")
-        elif own_name and getattr(sys.modules.get(home), own_name, None) is value:
+        elif (
+            own_name and not is_users(sys.modules.get(home)) and getattr(sys.modules.get(home), own_name, None) is value
+        ):
             self.imports.add(f"from {home} import {own_name} as {name}")
         else:
             self.imports.add("from numpy import array, inf, nan")
             self.definitions.append(f"{name} = {_write_literal(value)}")
 
-    def _copy_function(self, name: str, function: FunctionType) -> None:
+    def _copy(self, name: str, code: FunctionType | type) -> None:
         try:
-            text = textwrap.dedent(inspect.getsource(function))
+            text = textwrap.dedent(inspect.getsource(code)) if isinstance(code, type) else read_listing(code).text
             node = ast.parse(text).body[0]
-        except (OSError, SyntaxError):
-            raise Unsupported(f"the source of {name} cannot be read; put it into a file") from None
-        if not isinstance(node, ast.FunctionDef) or hasattr(function, "__wrapped__"):
-            raise Unsupported(f"a script needs {name} as a plain `def`")
-        defaults = [default for default in (*node.args.defaults, *node.args.kw_defaults) if default]
-        named = [part.id for default in defaults for part in ast.walk(default) if isinstance(part, ast.Name)]
-        in_defaults = {other: function.__globals__[other] for other in named if other in function.__globals__}
+        except (OSError, SyntaxError, TypeError):
+            raise Unsupported(f"the source of {name} cannot be read; define it in a file") from None
+        if isinstance(node, ast.FunctionDef):  # a decorator's work is copied with the name that holds its result
+            text, node.decorator_list = "\n".join(text.splitlines()[node.lineno - 1 :]), []
         imports = [ast.unparse(part) for part in ast.walk(node) if isinstance(part, (ast.Import, ast.ImportFrom))]
-        is_ours = any(value is functions.sq or value is functions.norm for value in in_defaults.values())
-        if is_ours or any("verify_rates" in line for line in imports):
-            raise Unsupported(f"a script cannot give this package to an import or a default argument of {name}")
-        for other, value in (in_defaults | read_surroundings(function)).items():
+        if any("verify_rates" in line or is_users(sys.modules.get(line.split()[1])) for line in imports):
+            raise Unsupported(f"a script cannot serve the imports inside {name}; move them to the top of its file")
+        for other, value in _read_needs(code, text).items():
             self.define(other, value)
-        self.definitions.append("\n".join(text.splitlines()[node.lineno - 1 :]))  # without its decorator
-        if name != node.name:
-            self.definitions.append(f"{name} = {node.name}")
+        if isinstance(node, (ast.FunctionDef, ast.ClassDef)):
+            self.definitions.append(text.rstrip() if name == node.name else f"{text}\n\n\n{name} = {node.name}")
+        else:
+            self.definitions.append(f"{name} = {text}")
+
+
+def _read_needs(code: FunctionType | type, text: str) -> dict[str, object]:
+    """Return what a definition names, in its body, defaults and base classes.  Annotations are never evaluated."""
+    space = vars(sys.modules[code.__module__]) if isinstance(code, type) else code.__globals__
+    members = vars(code).values() if isinstance(code, type) else [code]
+    known = ChainMap(*(read_surroundings(f) for f in members if isinstance(f, FunctionType) and is_users(f)), space)
+    tables = [symtable.symtable(f"from __future__ import annotations\n{text}", "script", "exec")]
+    for table in tables:
+        tables += table.get_children()
+    used = [
+        one.get_name() for table in tables for one in table.get_symbols() if one.is_global() and one.is_referenced()
+    ]
+    return {name: known[name] for name in used if name in known}
 
 
 def _write_literal(value: object) -> str:
@@ -194,4 +229,6 @@ def _write_literal(value: object) -> str:
             return f"dict({_write_literal(list(value.items()))})"
         case None | int() | float() | str():
             return repr(value)
-    raise Unsupported(f"a script holds only plain functions and data, and no {type(value).__name__}")
+    raise Unsupported(
+        f"a script holds only named functions, classes and plain data, and no {type(value).__name__} from outside them"
+    )

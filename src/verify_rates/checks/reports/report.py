@@ -36,6 +36,8 @@ with later():
     from rich.table import Table
     from rich.text import Text
 
+    from verify_rates.checks._theorem_functions.review import write_details
+
 COLUMNS = ("verdict", "claim", "method", "measured/bound", "checked by", "source", "time")
 NUMERIC_COLUMNS = ("measured/bound", "time")
 WRAPPED_COLUMNS = ("checked by", "source")
@@ -315,7 +317,7 @@ class Report:
 
     def details(self) -> str:
         """A paragraph for a review on each claim that was searched, the whole table, and all that was not tested."""
-        if theorems := [answer.write_details() for answer in group_by_theorem(self)]:
+        if theorems := [write_details(answer) for answer in group_by_theorem(self)]:
             return "\n\n".join(theorems + ([self._of_claims.details()] if self._of_claims else self._troubles()))
         console = Console(width=TEXT_WIDTH, no_color=True, highlight=False, force_jupyter=False, force_terminal=False)
         with console.capture() as capture:

@@ -133,7 +133,9 @@ class Precise:
 
 
 def to_precise(x: float | np.ndarray) -> float:
-    """Stand in for ``float``."""
+    """Stand in for ``float`` and ``np.float64``."""
+    if isinstance(x, (list, np.ndarray)) and np.size(x) != 1:
+        return np.frompyfunc(Precise, 1, 1)(x)
     return cast(float, Precise(x.item() if isinstance(x, np.ndarray) else x))
 
 
@@ -178,6 +180,12 @@ class _Library:
 
 
 def _stand_in(thing: object) -> object:
+    if thing is np.finfo:
+        return lambda kind: np.finfo(float if kind is to_precise else kind)
+    if thing is np.float64 or thing is float:
+        return to_precise
+    if type(thing).__module__.startswith("numba."):  # compiled code takes no objects
+        return getattr(thing, "py_func", thing)
     home = ""
     if isinstance(thing, ModuleType):
         home = thing.__name__
@@ -210,5 +218,16 @@ def many_digits(spaces: Sequence[Namespace]) -> Iterator[None]:
     def libraries(space: Namespace) -> Namespace:
         return {"float": to_precise, **{name: _stand_in(thing) for name, thing in space.items()}}
 
-    with replacing(spaces, libraries), decimal.localcontext(_FULL):
-        yield
+    try:
+        with replacing(spaces, libraries), decimal.localcontext(_FULL):
+            yield
+    finally:
+        clear_caches(spaces)
+
+
+def clear_caches(spaces: Sequence[Namespace]) -> None:
+    """Keep the numbers of one arithmetic out of the runs in another."""
+    for space in spaces:
+        for thing in space.values():
+            if isinstance(thing, type(_read_double)) and thing.__module__ == space.get("__name__"):
+                thing.cache_clear()

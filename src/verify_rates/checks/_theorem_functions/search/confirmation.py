@@ -13,6 +13,7 @@ from verify_rates.checks._theorem_functions.execution.evaluation import Evaluati
 from verify_rates.checks._theorem_functions.execution.functions import Skip
 from verify_rates.checks._theorem_functions.execution.trial import RTOL, Sides
 from verify_rates.checks._theorem_functions.execution.values import read_choices
+from verify_rates.checks._theorem_functions.search.arithmetic import blame_arithmetic
 from verify_rates.checks._theorem_functions.search.runner import (
     MOST_OUTCOMES,
     MOST_WORK,
@@ -66,7 +67,7 @@ def confirm(runner: Runner, case: Case, name: str, seed: int) -> Violation | Non
         try:
             precise = runner.repeat_precisely(plain)
         except NeedsDoubles as reason:
-            return replace(found, doubt=str(reason))
+            return _check_arithmetic(runner, plain, name, replace(found, doubt=str(reason)))
     except Skip as skip:
         if seen and seen.sides.is_broken and str(skip) in UNFINISHED:
             return replace(seen, doubt=f"it could not be confirmed, since {skip}", is_clear=False)
@@ -79,9 +80,15 @@ def confirm(runner: Runner, case: Case, name: str, seed: int) -> Violation | Non
     if not plain.is_exact:
         agree = all(abs(a.excess - b.excess) <= AGREEMENT * max(abs(a.excess), found.sides.excess) for a, b in pairs)
         is_seen = any(abs(b.excess) > RTOL * found.sides.excess for _, b in pairs)
-        return found if agree and is_seen else None
+        return _check_arithmetic(runner, plain, name, found) if agree and is_seen else None
     kept = [a for a, b in pairs if a.is_broken and b.is_broken and abs(a.excess - b.excess) <= AGREEMENT * a.excess]
-    return replace(found, sides=max(kept, key=lambda sides: (sides.ratio, sides.excess))) if kept else None
+    worst = max(kept, key=lambda sides: (sides.ratio, sides.excess), default=None)
+    return _check_arithmetic(runner, plain, name, replace(found, sides=worst)) if worst else None
+
+
+def _check_arithmetic(runner: Runner, plain: Evaluation, name: str, violation: Violation) -> Violation:
+    cause = blame_arithmetic(runner, plain, name)
+    return replace(violation, doubt=cause, is_clear=False) if cause else violation
 
 
 def _describe_sum(plain: Evaluation, name: str) -> str:
