@@ -18,7 +18,7 @@ os.environ["VERIFY_RATES_PROGRESS"] = "0"  # what a command prints must not depe
 pytest_plugins = ["pytester"]
 
 # They need PyTorch, JAX, Flower or dask, which `make test` does not install.  All their cases are slow.
-WITH_LARGE_LIBRARIES = ("test_cluster.py", "test_conformance.py", "test_real_code.py", "test_perfetto.py")
+WITH_LARGE_LIBRARIES = ("test_cluster.py", "test_conformance.py", "test_real_code.py", "test_perfetto.py", "training")
 
 
 def pytest_addoption(parser):

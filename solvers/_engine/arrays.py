@@ -67,6 +67,8 @@ def to_host(v: ndarray) -> ndarray:
     """An array of any library as a NumPy array."""
     if isinstance(v, ndarray):
         return v
+    if hasattr(v, "cpu"):  # PyTorch
+        return v.cpu().numpy()
     return v.get() if hasattr(v, "get") else np.from_dlpack(v)
 
 

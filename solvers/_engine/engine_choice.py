@@ -31,6 +31,7 @@ from verify_rates.solvers._engine.threads import in_threads
 from verify_rates.solvers.compressors._by_tensor import ByTensor
 
 with later():
+    from verify_rates.solvers._engine import torch_arrays
     from verify_rates.solvers._engine.numba_engine import run_trials, take_over
 
 ENGINES = {"numba": None, "numpy": "numpy", "cupy": "cupy"}  # name -> array namespace
@@ -235,7 +236,7 @@ def _ticker(progress: Progress, finished: int, trials: int, plan: Plan) -> Tick:
 
 def _library(engine: str | ModuleType) -> ModuleType:
     if not isinstance(engine, str):
-        return engine
+        return torch_arrays.TorchArrays() if engine.__name__ == "torch" else engine
     if engine not in ENGINES:
         raise nearest(engine, [*ENGINES, "auto"], "engine")
     try:

@@ -103,10 +103,10 @@ READ_AS = {  # a rate reads these as operations of the net
 IDENTITIES = {"gathered", "seldom"}  # they change what is sent, and no vector
 OF_MEASURES = {"gap", "optimum", "consensus"}  # the referee computes the measures that they write
 OUTSIDE = {  # they have rates, but the referee has no sums and no searches; these files test them
-    "grad_of": "lyapunov/test_rates_of_sums.py",
-    "prox_of": "lyapunov/test_rates_of_sums.py",
-    "implicit": "proofs/test_stated_conditions.py",
-    "line_search": "proofs/test_stated_conditions.py",
+    "grad_of": "theory/lyapunov/test_rates_of_sums.py",
+    "prox_of": "theory/lyapunov/test_rates_of_sums.py",
+    "implicit": "proofs_check/test_stated_conditions.py",
+    "line_search": "proofs_check/test_stated_conditions.py",
 }
 NO_RATE = """
     adjoint apply coordinate_mean cut_rank dct epsilon_subgradient factor_mean factor_step flip gap_of group_mean idct

@@ -1,0 +1,11 @@
+"""A step function trains a PyTorch model on torch.distributed, with one worker a rank.
+
+Each file uses the ones after it:
+
+    entry, optimizer   ``torch_optimizer``, and what a training loop expects of an optimiser
+    worker             walks the step's graph, and pauses at each gradient
+    operations         what each operation does on one rank
+    averages           what must be sent for a mean or a gossip
+    collectives        sums and gathers, by direct sends or by PyTorch's collectives
+    mailbox, channel   numbered exchanges with the detection of faults; the bytes between two ranks
+"""

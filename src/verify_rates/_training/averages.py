@@ -1,0 +1,134 @@
+"""Means and gossip, with as few bytes as the time line charges.
+
+Both are linear.  So the mean of ``v + compress(u)`` needs only the message, if the mean of v is known.  That lets EF21
+and CHOCO-SGD send messages alone, although their steps average whole vectors.
+"""
+
+from __future__ import annotations
+
+import warnings
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+
+import numpy as np
+import torch
+from torch import Tensor
+
+from verify_rates._training.bit_packing import COUNT_BYTES
+from verify_rates._training.codes import Code, Whole
+from verify_rates._training.collectives import Direct, Messages, Stock
+from verify_rates._training.mailbox import as_bytes
+from verify_rates._training.values import Backlog, Scope, Value, arithmetic, values_in
+
+WeightedSum = Callable[[list[tuple[float, Tensor]]], Tensor]  # of messages
+
+
+def is_cheap(word: str, v: Value) -> bool:
+    """Whether the mean, gossip or push of v needs no whole vector."""
+    if word in v.mixtures or v.message is not None or v.support is not None or v.scope != Scope.OWN:
+        return True
+    return v.recipe is not None and all(is_cheap(word, operand) for operand in values_in(v.recipe[1]))
+
+
+@dataclass
+class Averages:
+    direct: Direct
+    collective: Direct | Stock  # for the exchanges among all ranks whose messages have one length
+    code: Code | None
+    matrices: dict[str, np.ndarray]  # of gossip and push
+    wire_dtype: torch.dtype | None
+    backlog: Backlog = field(default_factory=Backlog)
+    has_warned: bool = False
+
+    def mixture(self, word: str, v: Value) -> Value:
+        """The mean, gossip or push of v.  Its exchange begins at the first call."""
+        if word not in v.mixtures:
+            v.mixtures[word] = self._begin(word, v)
+        return v.mixtures[word]
+
+    def _begin(self, word: str, v: Value) -> Value:
+        if word == "mean" and v.scope != Scope.OWN:
+            return self.backlog.result(torch.mean, v, 0, scope=Scope.COMMON)
+        if v.recipe and v.support is None and is_cheap(word, v):
+            op, operands = v.recipe
+            mixtures = [self.mixture(word, item) if isinstance(item, Value) else item for item in operands]
+            return self.backlog.result(arithmetic, op, *mixtures)
+        return self._mean(v) if word == "mean" else self.with_neighbours(v, self.matrices[word])
+
+    def _mean(self, v: Value) -> Value:
+        n, row, support = self.direct.n, v.get()[0], v.support
+        if support is not None:
+            return self.backlog.result(lambda entries: _placed(entries, support), self.dense_mean(row[support]))
+        if self._is_worth_packing(v, readers=n / 2):  # an all-reduce sends 2/n vectors for each reader
+            wait, weighted_sum = self._gather(v)
+            return self.backlog.arrival(lambda: weighted_sum([(1 / n, m) for m in wait().values()]), Scope.COMMON)
+        return self.dense_mean(row)
+
+    def dense_mean(self, entries: Tensor) -> Value:
+        dtype = entries.dtype
+        wait = self.collective.total((entries / self.direct.n).to(self.wire_dtype or dtype))
+        return self.backlog.arrival(lambda: wait().to(dtype), Scope.COMMON)
+
+    def with_neighbours(self, v: Value, W: np.ndarray) -> Value:
+        """This rank's row of W v."""
+        rank, others = self.direct.rank, self.direct.others
+        weights = W[rank].tolist()
+        if v.scope != Scope.OWN:
+            row = v.get().new_tensor([weights if v.scope == Scope.GATHERED else [sum(weights)]])
+            return Value(row @ v.get())
+        message, weighted_sum = self._packed(v)
+        wait = self.direct.swap(message, [j for j in others if W[j, rank]], [j for j in others if W[rank, j]])
+        return self.backlog.arrival(lambda: weighted_sum([(weights[j], m) for j, m in wait().items()])[None], Scope.OWN)
+
+    def all_rows(self, v: Value) -> Value:
+        if v.scope != Scope.OWN:
+            return self.backlog.result(Tensor.expand, v, self.direct.n, -1, scope=Scope.GATHERED)
+        wait, weighted_sum = self._gather(v)
+        return self.backlog.arrival(
+            lambda: torch.stack([weighted_sum([(1.0, message)]) for message in wait().values()]), Scope.GATHERED
+        )
+
+    def _gather(self, v: Value) -> tuple[Callable[[], Messages], WeightedSum]:
+        message, weighted_sum = self._packed(v)
+        return (self.direct if self._lengths_differ(v) else self.collective).gather(message), weighted_sum
+
+    def _lengths_differ(self, v: Value) -> bool:
+        return v.message is not None and self.code is not None and (v.is_sampled or not self.code.has_fixed_length)
+
+    def _is_worth_packing(self, v: Value, readers: float = 1) -> bool:
+        """Whether v has a message of which so many are shorter than the vector.  All ranks decide alike."""
+        if v.message is None:
+            if v.is_compressed and v.support is None:
+                self._warn("the step sends a function of a message, or a vector for which there is no packed form")
+            return False
+        is_shorter = readers * (len(v.message) - COUNT_BYTES) < v.get().nbytes
+        if not is_shorter and not isinstance(self.code, Whole):
+            self._warn(f"among {self.direct.n} ranks, this compressor has no packed form that takes fewer bytes")
+        return is_shorter or self._lengths_differ(v)
+
+    def _packed(self, v: Value) -> tuple[Tensor, WeightedSum]:
+        """The bytes of a rank's own row, and the function that decodes and adds such rows."""
+        if self._is_worth_packing(v):
+            assert self.code and v.message is not None
+            return v.message, self.code.weighted_sum
+        row, support = v.get()[0], v.support
+        device, dtype, wire_dtype = row.device, row.dtype, self.wire_dtype or row.dtype
+        entries = row if support is None else row[support]
+        count = len(entries)
+
+        def weighted_sum(messages: Sequence[tuple[float, Tensor]]) -> Tensor:
+            total = torch.zeros(count, dtype=dtype, device=device)
+            for weight, message in messages if count else ():
+                total.add_(message.view(wire_dtype).to(device), alpha=weight)
+            return total if support is None else _placed(total, support)
+
+        return as_bytes(entries.to(wire_dtype)), weighted_sum
+
+    def _warn(self, reason: str) -> None:
+        if self.direct.others and not self.has_warned:
+            self.has_warned = True
+            warnings.warn(f"a compressed message travels dense: {reason}.", stacklevel=2)
+
+
+def _placed(entries: Tensor, support: Tensor) -> Tensor:
+    return entries.new_zeros(len(support)).masked_scatter_(support, entries)

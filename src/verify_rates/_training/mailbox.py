@@ -1,0 +1,263 @@
+"""Numbered exchanges between the ranks, and the detection of faults.
+
+All ranks begin the same exchanges in the same order.  Every message carries the number of its exchange, and a label
+that says what its sender was doing.  No message is used unless that label equals the reader's own.
+
+A rank sends heartbeats while it steps or waits.  So the rank that is silent is the one at fault, and not another one
+that waits for it.  Silence counts only while this rank waits, so a common pause is no fault.
+"""
+
+from __future__ import annotations
+
+import enum
+import threading
+import time
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from datetime import timedelta
+from typing import NamedTuple
+
+import torch
+import torch.distributed as dist
+from torch import Tensor
+
+from verify_rates._training.channel import NOTHING, Channel, Header, disconnect
+
+HEARTBEATS = 10  # within one timeout
+POLL_SECONDS = 0.1
+LONGEST_TICK = 1.0  # seconds; after a longer one this process itself was suspended, and cannot blame the others
+FAREWELL_SECONDS = 3.0  # for the news of a fault to leave
+
+
+class RankError(RuntimeError):
+    """A rank is lost or silent, or the ranks do different things.  The run cannot go on."""
+
+
+class Phase(enum.IntEnum):
+    """What a message is."""
+
+    FIRST = 0
+    REPLY = 1
+    HEARTBEAT = 2
+    FAULT = 3
+
+
+class Activity(enum.IntEnum):
+    START = 0
+    STEP = 1
+    SKIP = 2
+    AVERAGE = 3
+    FINISH = 4
+
+
+DOINGS = ("starts", "trains on", "has its GradScaler skip a step", "calls averaged()", "finishes")
+
+
+class Label(NamedTuple):
+    activity: int = Activity.START
+    calls: int = 0  # of ``step`` so far
+    digest: int = 0  # of the run, and of all its hyper-parameters so far
+
+
+@dataclass(eq=False)
+class Exchange:
+    """``reply`` runs as soon as the first messages of all sources are there, in the thread that brings the last one."""
+
+    number: int = -1  # until this rank begins it
+    sources: Sequence[int] = ()
+    reply: Callable[[Exchange], None] | None = None
+    labels: dict[int, Label] = field(default_factory=dict)  # by rank, as are the messages of both phases
+    messages: tuple[dict[int, Tensor], dict[int, Tensor]] = field(default_factory=lambda: ({}, {}))
+
+    def has_all(self, phase: Phase) -> bool:
+        return all(source in self.messages[phase] for source in self.sources)
+
+
+def text_bytes(text: str) -> Tensor:
+    return NOTHING.new_tensor(list(text.encode()))
+
+
+def text_of(payload: Tensor) -> str:
+    return payload.numpy().tobytes().decode(errors="replace")
+
+
+class Mailbox:
+    """Without a process group there is one rank, whose exchanges are complete at once."""
+
+    def __init__(self, timeout: float) -> None:
+        is_distributed = dist.is_available() and dist.is_initialized()
+        self.rank, self.n = (dist.get_rank(), dist.get_world_size()) if is_distributed else (0, 1)
+        self.others = [(self.rank + k) % self.n for k in range(1, self.n)]
+        self.timeout = timeout
+        self.label = Label()
+        self.fault = ""
+        self.is_closed = False
+        self.seconds_waited = 0.0
+        self._begun = 0
+        self._last_heartbeat = time.monotonic()
+        self._exchanges: defaultdict[int, Exchange] = defaultdict(Exchange)
+        self._changed = threading.Condition()
+        self._groups: list[dist.ProcessGroup] = []
+        self.channels: dict[int, Channel] = {}
+        if self.others:
+            group = self.new_group()
+            self.channels = {peer: Channel(group, peer, self._deliver, self._lose) for peer in self.others}
+        self._threads = [thread for channel in self.channels.values() for thread in channel.threads]
+        for thread in self._threads:
+            thread.start()
+
+    def new_group(self) -> dist.ProcessGroup:
+        """One apart from the user's, whose collectives may then run while our messages are under way."""
+        try:
+            group = dist.new_group(backend="gloo", timeout=timedelta(seconds=self.timeout))
+        except RuntimeError as error:
+            reason = "every rank must call torch_optimizer, and reach the others through GLOO_SOCKET_IFNAME"
+            raise RankError(f"the ranks have not connected within {self.timeout:g} s; {reason}.") from error
+        self._groups.append(group)
+        return group
+
+    # --- exchanges ---
+
+    def begin(
+        self,
+        payloads: Iterable[tuple[int, Tensor]],
+        sources: Sequence[int],
+        reply: Callable[[Exchange], None] | None = None,
+    ) -> Exchange:
+        """Send each target its payload, and expect one from each source."""
+        for target, payload in payloads:
+            self.channels[target].send((Phase.FIRST, self._begun, *self.label), payload)
+        with self._changed:
+            exchange = self._exchanges[self._begun]
+            exchange.number, exchange.sources, exchange.reply = self._begun, sources, reply
+            exchange.labels[self.rank] = self.label
+            self._begun += 1
+            self._advance(exchange)
+        return exchange
+
+    def send_reply(self, exchange: Exchange, payload: Tensor) -> None:
+        for source in exchange.sources:
+            self.channels[source].send((Phase.REPLY, exchange.number, *exchange.labels[self.rank]), payload)
+
+    def collect(self, exchange: Exchange, phase: Phase = Phase.FIRST) -> dict[int, Tensor]:
+        """Wait for the messages of the exchange's last phase."""
+        self.wait(lambda: exchange.reply is None and exchange.has_all(phase))
+        with self._changed:
+            del self._exchanges[exchange.number]
+        return exchange.messages[phase]
+
+    def _deliver(self, source: int, header: Header, payload: Tensor) -> None:
+        phase, number, *label = header
+        with self._changed:
+            if phase == Phase.FAULT:
+                self.fail(text_of(payload))
+            elif phase != Phase.HEARTBEAT:
+                exchange = self._exchanges[number]
+                exchange.labels[source] = Label(*label)
+                exchange.messages[phase][source] = payload
+                self._advance(exchange)
+            self._changed.notify_all()
+
+    def _advance(self, exchange: Exchange) -> None:
+        if len(set(exchange.labels.values())) > 1:
+            self.fail(_disagreement(exchange.labels))
+        elif exchange.reply and exchange.has_all(Phase.FIRST):
+            try:
+                exchange.reply(exchange)
+            except RuntimeError as error:  # such as a lack of memory, which would end the reading thread unseen
+                self.fail(f"rank {self.rank} has failed to add up an average: {error}")
+            exchange.reply = None
+
+    # --- faults ---
+
+    def wait(self, is_done: Callable[[], bool], poll: float = POLL_SECONDS) -> None:
+        with self._changed:
+            for channel in self.channels.values():
+                channel.silence = 0.0
+            while not self.fault and not is_done():
+                self.heartbeat()
+                before = time.monotonic()
+                self._changed.wait(poll)
+                self._count_silence(time.monotonic() - before)
+        self.heartbeat()
+
+    def _count_silence(self, seconds: float) -> None:
+        self.seconds_waited += seconds
+        for channel in self.channels.values():
+            channel.silence += min(seconds, LONGEST_TICK)
+        silent = [f"rank {peer}" for peer, channel in self.channels.items() if channel.silence > self.timeout]
+        if silent:
+            self.fail(
+                f"nothing has come from {' or '.join(silent)} for {self.timeout:g} s, while rank {self.rank} waited; "
+                "it hangs, is cut off, or has fewer steps. If it only pauses, give a longer timeout."
+            )
+
+    def heartbeat(self) -> None:
+        """Raise a fault that is known, or else show the others that this rank is at work."""
+        if self.fault:
+            raise RankError(self.fault)
+        if not self.is_closed and time.monotonic() - self._last_heartbeat > self.timeout / HEARTBEATS:
+            self._last_heartbeat = time.monotonic()
+            for channel in self.channels.values():
+                channel.send((Phase.HEARTBEAT, 0, *self.label))
+
+    def _lose(self, peer: int) -> None:
+        self.fail(f"rank {peer} is lost: its connection to rank {self.rank} has closed. Resume from a checkpoint.")
+
+    def fail(self, reason: str) -> None:
+        """The first fault counts.  It is passed on, so that nobody blames this rank when it exits."""
+        with self._changed:
+            if self.fault or self.is_closed:
+                return
+            self.fault = reason
+            for channel in self.channels.values():
+                channel.send((Phase.FAULT, 0, *self.label), text_bytes(reason))
+            self._close_channels()
+            self._changed.notify_all()
+
+    def _close_channels(self) -> None:
+        with self._changed:
+            if not self.is_closed:
+                self.is_closed = True
+                for channel in self.channels.values():
+                    channel.close()
+
+    def close(self) -> None:
+        """End all threads, since one that wakes while Python exits would crash the process."""
+        self._close_channels()
+        self._join(FAREWELL_SECONDS if self.fault else self.timeout)
+        while self._groups:
+            disconnect(self._groups.pop())
+        self._join(FAREWELL_SECONDS)
+
+    def _join(self, seconds: float) -> None:
+        deadline = time.monotonic() + seconds
+        for thread in self._threads:
+            thread.join(max(0.0, deadline - time.monotonic()))
+
+
+def _disagreement(labels: dict[int, Label]) -> str:
+    (i, first), *rest = sorted(labels.items())
+    j, second = next((rank, label) for rank, label in rest if label != first)
+    activities = {first.activity, second.activity}
+    if len(activities) == 1 and first.calls == second.calls:
+        if first.activity == Activity.START:
+            return f"rank {i} and rank {j} have loaded checkpoints of different runs."
+        return (
+            f"rank {i} and rank {j} have used different learning rates or other hyper-parameters within their first "
+            f"{first.calls + 1} steps; a scheduler must see the same numbers on all ranks."
+        )
+    if Activity.SKIP in activities:
+        advice = "a step can only be skipped by all ranks, so use bfloat16 or a lower scale"
+    elif Activity.START in activities:
+        advice = "all ranks must load their checkpoints of the same step"
+    else:
+        advice = "all ranks must take the same number of steps, and make the same calls"
+    doings = [f"rank {rank} {DOINGS[labels[rank].activity]} after {labels[rank].calls} steps" for rank in (i, j)]
+    return f"{', but '.join(doings)}; {advice}."
+
+
+def as_bytes(v: Tensor) -> Tensor:
+    """The bytes of a tensor on the host, which gloo sends from."""
+    return v.detach().cpu().contiguous().view(-1).view(torch.uint8) if v.numel() else NOTHING

@@ -1,0 +1,88 @@
+"""A model's parameters as one vector."""
+
+from __future__ import annotations
+
+import gc
+import zlib
+from collections.abc import Sequence
+
+import torch
+from torch import Tensor
+from torch.nn.parallel import DistributedDataParallel
+
+from verify_rates._training.mailbox import as_bytes
+from verify_rates.errors import UsageError
+
+
+class Parameters:
+    """The vector holds each trained tensor once, group by group.  It has at least the digits of float32."""
+
+    def __init__(self, groups: Sequence[Sequence[Tensor]]) -> None:
+        unique = [[tensor for tensor in dict.fromkeys(group) if tensor.numel()] for group in groups]
+        self.tensors = [tensor for group in unique for tensor in group]
+        self.groups = [[tensor for tensor in group if tensor.requires_grad] for group in unique]
+        self.trained = [tensor for group in self.groups for tensor in group]
+        if not self.trained:
+            raise UsageError("no parameter requires a gradient; give at least one that does.")
+        if any(type(tensor.data) is not Tensor or tensor.is_complex() or tensor.is_meta for tensor in self.trained):
+            raise UsageError("the parameters must be plain real tensors; sharded models are not supported.")
+        self.sizes = [sum(tensor.numel() for tensor in group) for group in self.groups]
+        self.d = sum(self.sizes)
+        shapes = tuple(tuple(tensor.shape) for tensor in self.trained)
+        self.shapes = () if shapes == ((self.d,),) else shapes  # a plain vector has none, as in ``simulate``
+        is_double = any(tensor.dtype == torch.float64 for tensor in self.trained)
+        self.dtype = torch.float64 if is_double else torch.float32
+        self._requires_grad = [tensor.requires_grad for tensor in self.tensors]
+
+    @property
+    def device(self) -> torch.device:
+        return self.trained[0].device
+
+    def _pieces(self, vector: Tensor) -> list[tuple[Tensor, Tensor]]:
+        pieces = vector.split([tensor.numel() for tensor in self.trained])
+        return [(tensor, piece.view(tensor.shape)) for tensor, piece in zip(self.trained, pieces, strict=True)]
+
+    def read(self) -> Tensor:
+        return torch.cat([tensor.flatten().to(self.device, self.dtype) for tensor in self.trained])
+
+    def write(self, vector: Tensor) -> None:
+        for tensor, piece in self._pieces(vector):
+            tensor.copy_(piece)
+
+    def equal(self, vector: Tensor) -> bool:
+        """It compares the numbers, since a change through ``.data`` leaves no other trace."""
+        pairs = ((tensor, piece.to(tensor)) for tensor, piece in self._pieces(vector))
+        return all(a.equal(b) or a.allclose(b, rtol=0, atol=0, equal_nan=True) for a, b in pairs)
+
+    def gradient(self, decays: Sequence[float], scale: Tensor | None) -> Tensor:
+        """The gradients over a GradScaler's scale, plus each group's weight decay.  An unused tensor has 0."""
+        vector = torch.empty(self.d, dtype=self.dtype, device=self.device)
+        of_tensors = [decay for decay, group in zip(decays, self.groups, strict=True) for _ in group]
+        for (tensor, piece), decay in zip(self._pieces(vector), of_tensors, strict=True):
+            if tensor.grad is None:
+                piece.zero_()
+                continue
+            piece.copy_(tensor.grad.to_dense())
+            if scale is not None:
+                piece /= scale.to(self.device)
+            if decay:
+                piece.add_(tensor.to(self.device), alpha=decay)
+        return vector
+
+    def checksums(self) -> list[int]:
+        return [zlib.crc32(as_bytes(tensor).numpy().data) for tensor in self.tensors]
+
+    def require_same_frozen(self) -> None:
+        if self._requires_grad != [tensor.requires_grad for tensor in self.tensors]:
+            raise UsageError("a parameter was frozen or unfrozen after the optimiser was made; make a new optimiser.")
+
+    def refuse_ddp(self) -> None:
+        """DDP leaves no mark on the parameters, so this looks for the wrapper itself."""
+        own = set(self.trained)
+        for thing in gc.get_objects():
+            is_wrapper = issubclass(type(thing), DistributedDataParallel) and hasattr(thing, "reducer")
+            if is_wrapper and not own.isdisjoint(thing.parameters()):
+                raise UsageError(
+                    "the model is wrapped in DistributedDataParallel, which would average every gradient before the "
+                    "method sees it; use the bare model."
+                )

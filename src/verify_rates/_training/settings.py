@@ -1,0 +1,158 @@
+"""The checked arguments of an optimiser, and the hyper-parameters of its parameter groups."""
+
+from __future__ import annotations
+
+import sys
+import zlib
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import cast
+
+import numpy as np
+import torch
+
+from verify_rates._training.coverage import graphs_of
+from verify_rates._training.parameters import Parameters
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.preparation import _require_degree
+from verify_rates.solvers._models import compressor_on
+from verify_rates.solvers._step_inspection import require_downlink
+from verify_rates.solvers._tracing.graph import Hyper, digest
+from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.compressors._two_way import two_way
+from verify_rates.solvers.method import Method, _checked
+from verify_rates.solvers.oracle import Compressor, Topology
+from verify_rates.solvers.topologies import get_topology
+
+# The options of a parameter group, and what a method may call them.
+GROUP_OPTIONS = {"lr": ("lr", "gamma"), "weight_decay": ("weight_decay", "wd")}
+OF_OTHER_OPTIMISERS = {"momentum", "betas", "eps", "nesterov", "dampening", "amsgrad", "maximize"}
+
+Group = Mapping[str, object]
+
+
+@dataclass
+class Settings:
+    method: Method
+    hyper: Hyper
+    weight_decay: float  # for a method that has none of its own
+    compressor: object
+    topology: object
+    collective: str
+    wire_dtype: torch.dtype | None
+    seed: int
+    timeout: float
+
+    def __post_init__(self) -> None:
+        if self.wire_dtype not in (None, torch.bfloat16, torch.float16, torch.float32):
+            raise UsageError(f"wire_dtype is torch.bfloat16, torch.float16 or torch.float32, not {self.wire_dtype!r}.")
+        self.graphs = graphs_of(self.method, self.hyper)
+        self.words = set().union(*(graph.words for graph in self.graphs))
+        self.fields = {  # the hyper-parameter that each option of a group sets
+            option: name
+            for option, names in GROUP_OPTIONS.items()
+            for name in names[::-1]
+            if name in self.hyper._fields
+        }
+        self._require("compressor", self.compressor, {"compress", "masked", "tree_mean"}, "topk:3%")
+        self._require("topology", self.topology, {"gossip", "push"}, "ring")
+
+    def _require(self, name: str, given: object, words: set[str], example: str) -> None:
+        is_needed = not self.words.isdisjoint(words)
+        if is_needed and given is None:
+            raise UsageError(f"{self.method.name} needs a {name}, for example {name}={example!r}.")
+        has_schedule = any(map(_is_schedule, self.hyper))  # which may switch the operation on later
+        if given is not None and not is_needed and not has_schedule:
+            raise UsageError(f"{self.method.name} uses no {name} with these hyper-parameters; leave it out.")
+
+    def compressors(self, parameters: Parameters) -> list[Compressor]:
+        """Those of the workers and of the server, if there are any."""
+        if self.compressor is None:
+            return []
+        if links := two_way(self.compressor):
+            require_downlink(self.method, self.hyper)
+        given = [links.uplink, links.downlink] if links else 2 * [self.compressor]
+        both = [get_compressor(compressor_on(parameters.shapes, item, parameters.d)) for item in given]
+        for compressor in both:
+            compressor.constants(parameters.d)  # it refuses parameters that do not fit the model
+        return both
+
+    def matrices(self, n: int) -> dict[str, np.ndarray]:
+        """The mixing matrices of gossip and of push."""
+        if self.topology is None or n == 1:
+            return dict.fromkeys(("gossip", "push"), np.eye(1))
+        topology = cast(Topology, get_topology(self.topology, n))
+        if topology.n != n:
+            raise UsageError(f"the topology {topology.name} has {topology.n} workers, but there are {n} ranks.")
+        if len(topology.members) > 1:
+            raise Unsupported(f"the topology {topology.name} changes over time, and training needs a fixed one.")
+        _require_degree(self.method, self.hyper, topology)
+        return {"gossip": topology.members[0], "push": getattr(topology, "pushes", topology.members)[0]}
+
+    # --- parameter groups ---
+
+    def defaults(self) -> dict[str, float]:
+        values = {option: getattr(self.hyper, name) for option, name in self.fields.items()}
+        if any(map(_is_schedule, values.values())):
+            raise UsageError("the learning rate and the weight decay are numbers here; use torch.optim.lr_scheduler.")
+        return {"weight_decay": self.weight_decay} | values
+
+    def check_group(self, group: Group) -> None:
+        """An option that would have no effect is refused."""
+        allowed = self.defaults()
+        for key in sorted(group.keys() & {*OF_OTHER_OPTIMISERS, *self.hyper._fields, "lr"} - allowed.keys()):
+            raise UsageError(f"a parameter group of {self.method.name} can set {' and '.join(allowed)}, not {key}.")
+
+    def _option(self, groups: Sequence[Group], option: str) -> list[float]:
+        return [_checked(self.method.name, option, float(cast(float, group[option])), whole=False) for group in groups]
+
+    def added_decays(self, groups: Sequence[Group]) -> list[float]:
+        """The weight decay that joins the gradient, as in torch.optim.SGD, unless the method has its own."""
+        return len(groups) * [0.0] if "weight_decay" in self.fields else self._option(groups, "weight_decay")
+
+    def hypers(self, groups: Sequence[Group], t: int) -> list[Hyper]:
+        """Those of step t for each group."""
+        h = self.hyper._make(_at_step(value, t) for value in self.hyper)
+        columns = {}
+        for option, name in self.fields.items():
+            values = self._option(groups, option)
+            if option == "weight_decay" and any(values):
+                # All groups must take one branch of ``if h.wd != 0``.  This decay is lost in rounding.
+                values = [value or sys.float_info.min for value in values]
+            columns[name] = values
+        return [h._replace(**{name: values[i] for name, values in columns.items()}) for i in range(len(groups))]
+
+    def description(self, parameters: Parameters, n: int) -> dict[str, str]:
+        """What all ranks and a checkpoint must agree on.  The options of the groups are compared at every step."""
+        fixed = {name: value for name, value in self.hyper._asdict().items() if name not in self.fields.values()}
+        layout = [(tuple(tensor.shape), tensor.dtype, tensor.requires_grad) for tensor in parameters.tensors]
+        compressors = [getattr(item, "describe", lambda: "custom")() for item in self.compressors(parameters)]
+        return {
+            "the method": self.method.name,
+            **{name: "a schedule" if _is_schedule(value) else repr(float(value)) for name, value in fixed.items()},
+            "the number of ranks": str(n),
+            "the sizes of the parameter groups": str(parameters.sizes),
+            "the shapes or formats of the parameters": _checksum(layout),
+            "the compressor": " and ".join(dict.fromkeys(compressors)),
+            "the topology": _checksum([W.round(12).tolist() for W in self.matrices(n).values()]),
+            "the code of the step": f"checksum {digest(self.graphs)}",
+        }
+
+
+def _is_schedule(value: object) -> bool:
+    return callable(value) or isinstance(value, list)
+
+
+def _at_step(value: object, t: int) -> object:
+    """The worker begins one step more than the run has, so a list goes on with its last value."""
+    if isinstance(value, list):
+        return value[min(t, len(value) - 1)]
+    return float(value(t)) if callable(value) else value
+
+
+def _checksum(data: object) -> str:
+    return f"checksum {zlib.crc32(repr(data).encode()):08x}"
+
+
+def first_difference(a: Mapping[str, str], b: Mapping[str, str]) -> str:
+    return next((f"{name} ({a[name]} against {b.get(name)})" for name in a if a[name] != b.get(name)), "")

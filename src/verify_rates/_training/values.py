@@ -1,0 +1,136 @@
+"""The vectors of a step on one rank, which may still be under way.
+
+An exchange starts at once, and gives a value whose numbers come later.  Arithmetic on such a value is put off, and the
+rank waits only when it needs the numbers.  So ``delay`` merely passes values on, and overlap follows from the step.
+No tensor of a value is ever changed in place.
+"""
+
+from __future__ import annotations
+
+import enum
+import weakref
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import NamedTuple, TypeAlias
+
+import torch
+from torch import Tensor
+
+from verify_rates.solvers._tracing.graph import FUNCTIONS
+
+
+class Scope(enum.IntEnum):
+    """What a rank knows of a vector.  A result has the largest scope among its operands."""
+
+    COMMON = 0  # all workers have the same: (d,) if it is shared, and else (1, d)
+    GATHERED = 1  # every rank has the rows of all workers, (n, d)
+    OWN = 2  # each rank has its own row, (1, d)
+
+
+class PerGroup(NamedTuple):
+    """A number that differs between the parameter groups, which have so many entries."""
+
+    numbers: list[float]
+    sizes: list[int]
+
+
+@dataclass(eq=False)
+class Value:
+    """A tensor, or the function that makes it of the inputs.  Without inputs, that function waits for the network.
+
+    Apart from their numbers, the other attributes are the same on all ranks, since they decide what is sent.
+    """
+
+    content: Tensor | Callable[..., Tensor]
+    scope: int = Scope.OWN
+    inputs: Sequence[Operand] = ()
+    message: Tensor | None = None  # its bytes, if it is a result of the compressor
+    is_sampled: bool = False  # that message is empty on some ranks
+    support: Tensor | None = None  # a mask that all ranks know, (d,), outside which it is 0
+    recipe: tuple[str, Sequence[Operand]] | None = None  # the linear operation that has made it of cheaper vectors
+    mixtures: dict[str, Value] = field(default_factory=dict)  # its mean, gossip or push, once that has begun
+    is_compressed: bool = False  # it is made of short messages alone, so the user expects few bytes
+
+    @property
+    def is_here(self) -> bool:
+        return isinstance(self.content, Tensor)
+
+    @property
+    def missing_inputs(self) -> list[Value]:
+        return [value for value in values_in(self.inputs) if not value.is_here]
+
+    def get(self) -> Tensor:
+        """Wait for the numbers.  A long round makes a long chain, so this uses no recursion."""
+        stack = [self]
+        while not isinstance(self.content, Tensor):
+            if stack[-1].missing_inputs:
+                stack += stack[-1].missing_inputs
+            else:
+                stack.pop()._evaluate()
+        return self.content
+
+    def _evaluate(self) -> None:
+        if not isinstance(self.content, Tensor):
+            self.content = self.content(*(item.get() if isinstance(item, Value) else item for item in self.inputs))
+            self.inputs = ()
+
+
+Operand: TypeAlias = "Value | PerGroup | float | str | Sequence[Operand] | None"  # a queue or a pair is a sequence
+
+
+def values_in(operands: Iterable[Operand]) -> list[Value]:
+    return [operand for operand in operands if isinstance(operand, Value)]
+
+
+def arithmetic(op: str, *operands: Tensor | PerGroup | float) -> Tensor:
+    """An operation of the graph, such as "mul", in which each parameter group has its own numbers."""
+    sizes = next((operand.sizes for operand in operands if isinstance(operand, PerGroup)), None)
+    if sizes is None:
+        return FUNCTIONS[op](*operands)
+
+    def by_group(operand: Tensor | PerGroup | float) -> Sequence[Tensor | float]:
+        if isinstance(operand, Tensor):
+            return operand.split(sizes, -1)
+        return operand.numbers if isinstance(operand, PerGroup) else len(sizes) * [operand]
+
+    return torch.cat(list(map(FUNCTIONS[op], *map(by_group, operands))), -1)
+
+
+class Backlog:
+    """All values that wait, from the oldest to the newest."""
+
+    def __init__(self) -> None:
+        self._arrivals: dict[Callable[[], Tensor], Value] = {}
+        self._results: list[weakref.ref[Value]] = []
+
+    def arrival(self, wait: Callable[[], Tensor], scope: Scope) -> Value:
+        def receive() -> Tensor:
+            del self._arrivals[wait]
+            return wait()
+
+        self._arrivals[wait] = Value(receive, scope)
+        return self._arrivals[wait]
+
+    def result(self, function: Callable[..., Tensor], *inputs: Operand, scope: Scope | None = None) -> Value:
+        """It is computed now if that needs no waiting."""
+        value = Value(function, max(item.scope for item in values_in(inputs)) if scope is None else scope, inputs)
+        if value.missing_inputs:
+            self._results.append(weakref.ref(value))
+        else:
+            value.get()
+        return value
+
+    def shorten(self, most: int) -> None:
+        """Wait until at most so many exchanges are under way, and compute whatever has its inputs.
+
+        Otherwise a field on which no gradient depends would pile up work for ever.
+        """
+        while len(self._arrivals) > most:
+            next(iter(self._arrivals.values())).get()
+        references, self._results = self._results, []
+        for reference in references:
+            value = reference()
+            if value and value.missing_inputs:
+                self._results.append(reference)
+            elif value:
+                value.get()

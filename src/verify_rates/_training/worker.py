@@ -1,0 +1,238 @@
+"""One worker of a method.  It computes the nodes of the step's graph, and pauses wherever it needs a gradient.
+
+Before a pause it computes only the point of the gradient, and the exchanges that can overlap with it.  The rest waits,
+so that it sees the learning rate that a scheduler sets meanwhile.  The order depends on the graph alone, and never on
+what has arrived, so all ranks begin the same exchanges in the same order.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import cast
+
+from torch import Tensor
+
+from verify_rates._training.averages import is_cheap
+from verify_rates._training.coverage import DRAWS, EXCHANGES, GRADIENTS, graphs_of, obstacle_in
+from verify_rates._training.early_exchanges import early_starts, mixed_fields
+from verify_rates._training.operations import Operations
+from verify_rates._training.values import Operand, PerGroup, Scope, Value, values_in
+from verify_rates.errors import Unsupported
+from verify_rates.solvers._tracing.graph import NUMBER, SMOOTH, Graph, Hyper, Node, Path
+from verify_rates.solvers.method import Method
+from verify_rates.solvers.words import Kind
+
+SPARE_STEPS = 2  # an exchange may begin a step early, and be used a step late
+
+
+@dataclass
+class Progress:
+    """How far step t has come.  A checkpoint stores this."""
+
+    t: int
+    model: Value  # the field x at its beginning
+    values: dict[int, Operand]  # of the nodes that are done; None once nothing needs it
+    mixtures: list[dict[str, Value]]  # those of the fields
+    coins: dict[int, bool] = field(default_factory=dict)
+
+
+def _is_constant(node: Node) -> bool:
+    return node.op != "chance" and (node.type is NUMBER or node.op in ("const", "test", "pin"))
+
+
+def _structure(graph: Graph) -> list[tuple[str, tuple[int, ...]]]:
+    return [(node.op, node.args) for node in graph.nodes] + [("results", graph.results)]
+
+
+class Worker:
+    """``hypers`` gives the hyper-parameters of a step for each parameter group; the groups have ``sizes`` entries."""
+
+    def __init__(
+        self, method: Method, hypers: Callable[[int], list[Hyper]], sizes: list[int], operations: Operations, x0: Tensor
+    ) -> None:
+        self.method = method
+        self.hypers = hypers
+        self.sizes = sizes
+        self.operations = operations
+        self.averages = operations.averages
+        h = hypers(0)[0]
+        tau, graphs = getattr(h, "tau", 0), graphs_of(method, h)
+        self._mixed_fields = mixed_fields(graphs)
+        exchanges = max(sum(node.op in EXCHANGES | DRAWS for node in graph.nodes) for graph in graphs)
+        self._most_under_way = exchanges * (tau + SPARE_STEPS)
+
+        def first(name: str, kind: Kind) -> Operand:
+            if kind.is_queue:
+                return tau * [first(name, kind.item)]
+            vector = x0 if name in method.start else x0.new_zeros(()).expand(len(x0))
+            return Value(vector if kind is Kind.SHARED else vector[None], Scope.COMMON)
+
+        self._begin_step(0, [first(name, kind) for name, kind in method.kinds.items()])
+
+    def _begin_step(self, t: int, fields: Sequence[Operand]) -> None:
+        model = cast(Value, fields[list(self.method.kinds).index("x")])
+        mixtures = [value.mixtures if isinstance(value, Value) else {} for value in fields]
+        self.operations.takes_part = None
+        self.resume(Progress(t, model, dict(enumerate(fields)), mixtures))
+
+    def resume(self, progress: Progress) -> None:
+        self.progress = progress
+        self._read_graph()
+
+    def discard(self) -> None:
+        """Receive what is under way, and drop it with the state."""
+        self.progress.values.clear()
+        self.averages.backlog.shorten(0)
+
+    # --- the graph ---
+
+    def _paths(self, h: Hyper) -> list[Path]:
+        """Those that the coins so far allow."""
+        coins = self.progress.coins.items()
+        paths = self.method.program.true_paths(h, self.progress.t)
+        return [path for path in paths if all(path.graph.nodes[i].value == side for i, side in coins)]
+
+    def _read_graph(self) -> None:
+        self.h, *others = self.hypers(self.progress.t)
+        paths = self._paths(self.h)
+        self._graph, numbers = paths[0]
+        if reason := obstacle_in(self._graph):
+            raise Unsupported(f"{self.method.name} cannot take step {self.progress.t}: {reason}.")
+        self._numbers = self._per_group([paths[0], *(self._paths(h)[0] for h in others)]) if others else numbers
+        self._readers: defaultdict[int, set[int]] = defaultdict(set)
+        for graph, _ in paths:
+            for reader, (_, args) in enumerate(_structure(graph)):
+                for place in args:
+                    self._readers[place].add(reader)
+        self._early = []
+        if len(paths) == 1:
+            self._early = list(early_starts(self.method, self.h, self.progress.t, self._graph, self._mixed_fields))
+
+    def _per_group(self, paths: Sequence[Path]) -> list[Operand]:
+        refusal = f"{self.method.name} needs the same lr and weight_decay in all parameter groups"
+        if any(_structure(path.graph) != _structure(self._graph) for path in paths):
+            raise Unsupported(f"{refusal}, since its step branches on them.")
+        columns = zip(*(path.numbers for path in paths), strict=True)
+        numbers = [PerGroup(list(column), self.sizes) if len(set(column)) > 1 else column[0] for column in columns]
+        for node in self._graph.nodes:
+            differs = any(isinstance(numbers[place], PerGroup) for place in node.args)
+            if differs and node.op not in SMOOTH and not _is_constant(node):
+                raise Unsupported(f"{refusal}, since they enter the operation {node.op!r}.")
+        return numbers
+
+    def _open_nodes(self) -> list[int]:
+        """Those that are not done, up to and with the next coin."""
+        places = []
+        for i, node in enumerate(self._graph.nodes):
+            if i not in self.progress.values and not _is_constant(node):
+                places.append(i)
+                if node.op == "chance":
+                    break
+        return places
+
+    def _next_gradient(self) -> int | None:
+        return next((i for i in self._open_nodes() if self._graph.nodes[i].op in GRADIENTS), None)
+
+    def _operand(self, i: int) -> Operand:
+        node = self._graph.nodes[i]
+        if not _is_constant(node):
+            return self.progress.values[i]
+        return self._numbers[i] if node.type is NUMBER else node.value
+
+    # --- from one gradient to the next ---
+
+    def advance(self) -> Tensor:
+        """Go on to the next gradient, and return its point, (d,)."""
+        while (gradient := self._next_gradient()) is None:
+            tossed = len(self.progress.coins)
+            self._compute(self._open_nodes())
+            if len(self.progress.coins) > tossed:
+                self._read_graph()
+            else:
+                self._end_step()
+        self._compute(self._before_pause(gradient))
+        point = cast(Value, self._operand(self._graph.nodes[gradient].args[0]))
+        entries = self.operations.own_row(point).get().flatten()
+        self.averages.backlog.shorten(self._most_under_way)
+        return entries
+
+    def take_gradient(self, gradient: Tensor) -> None:
+        place, before = cast(int, self._next_gradient()), _structure(self._graph)
+        self._read_graph()
+        begun = slice(max(place, *self.progress.values) + 1)
+        if _structure(self._graph)[begun] != before[begun]:
+            raise Unsupported(f"{self.method.name} takes another branch at the new learning rate, within one step.")
+        node = self._graph.nodes[place]
+        if node.op == "uneven_grad":
+            count, weight = (cast(float, self._operand(i)) for i in node.args[1:])
+            gradient = weight * gradient if self.operations.rank < count else gradient
+        self._store(place, Value(gradient[None]))
+
+    def _before_pause(self, gradient: int) -> list[int]:
+        nodes = self._graph.nodes
+        needs: dict[int, set[int]] = {}  # each open node with all open nodes that must come before it
+        last_draw: tuple[int, ...] = ()
+        for i in self._open_nodes():
+            earlier = nodes[i].args
+            if nodes[i].op in DRAWS:  # draws keep their order
+                earlier, last_draw = earlier + last_draw, (i,)
+            needs[i] = {i}.union(*(needs.get(place, ()) for place in earlier))
+        wanted = [nodes[gradient].args[0], *(i for i in needs if nodes[i].op in EXCHANGES)]
+        wanted += [i for i, _ in self._early]
+        if any(nodes[i].op in GRADIENTS for i in self.progress.values):  # or a sum of gradients would hold them all
+            wanted += [i for i in needs if i < gradient]
+        possible = [needs[i] for i in wanted if i in needs and all(nodes[j].op not in GRADIENTS for j in needs[i])]
+        return sorted(set().union(*possible))
+
+    def _compute(self, places: Iterable[int]) -> None:
+        for i in places:
+            self._store(i, self._result(i))
+
+    def _result(self, i: int) -> Operand:
+        op, args, kind, _ = self._graph.nodes[i]
+        operands = [self._operand(place) for place in args]
+        if op == "chance":
+            self.progress.coins[i] = bool(self.operations.shared_rng().random() < cast(float, operands[0]))
+            return None
+        if op == "compress" and kind is Kind.SHARED:
+            op = "shared_compress"
+        elif op == "operate":
+            operands.append(self._graph.nodes[args[0]].type is Kind.SHARED)
+        elif marks := self._common_marks(i):
+            op, operands = "inside", [operands[0], marks]
+        return self.operations.apply(op, operands)
+
+    def _common_marks(self, i: int) -> Value | None:
+        """The field k, if the node is ``v - outside(spread(k), v)``.  Only the entries that k marks must travel."""
+        nodes = self._graph.nodes
+        if nodes[i].op != "sub":
+            return None
+        v, rest = nodes[i].args
+        if nodes[rest].op != "outside" or nodes[rest].args[1] != v:
+            return None
+        marks = nodes[nodes[rest].args[0]]
+        is_field = marks.op == "spread" and marks.args[0] in self._graph.results
+        return cast(Value, self._operand(marks.args[0])) if is_field else None
+
+    def _store(self, i: int, value: Operand) -> None:
+        values = self.progress.values
+        values[i] = value
+        for place, word in self._early:
+            if place == i:
+                self.averages.mixture(word, cast(Value, value))
+        for place in self._graph.nodes[i].args:
+            if place in values and self._readers[place] <= values.keys():
+                values[place] = None  # a vector is as large as the model
+
+    def _end_step(self) -> None:
+        fields = [self.progress.values[i] for i in self._graph.results]
+        for value, earlier in zip(fields, self.progress.mixtures, strict=True):
+            for word in list(earlier):  # a field that only adds up messages carries its mean along
+                if isinstance(value, Value) and value.recipe and is_cheap(word, value):
+                    self.averages.mixture(word, value)
+        for value in fields:
+            for item in values_in(value if isinstance(value, list) else [value]):
+                item.recipe = None  # it would keep all earlier steps in memory
+        self._begin_step(self.progress.t + 1, fields)

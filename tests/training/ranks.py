@@ -1,0 +1,79 @@
+"""Run a function on several real processes over loopback.  They are forked from one that has loaded PyTorch."""
+
+import multiprocessing
+import os
+import tempfile
+
+import cloudpickle
+import torch
+import torch.distributed as dist
+
+import verify_rates as vr
+
+PATIENCE = 300  # seconds, after which a rank counts as hanging
+CONTEXT = multiprocessing.get_context("forkserver")
+CONTEXT.set_forkserver_preload(["torch._dynamo", "pytest", "verify_rates._training.optimizer"])
+
+
+def _main(job, rank, n, store, pipe):
+    os.environ["GLOO_SOCKET_IFNAME"] = "lo"
+    torch.set_num_threads(1)
+    dist.init_process_group("gloo", init_method=f"file://{store}", rank=rank, world_size=n)
+    try:
+        result = cloudpickle.loads(job)(rank)
+    except Exception as error:
+        result = error
+    pipe.send_bytes(cloudpickle.dumps(result))
+    pipe.recv()  # it stays until all have answered
+
+
+def on_ranks(n, job, lost=(), fails=False):
+    """What ``job(rank)`` returns on each rank that is not lost.  With ``fails``, the texts of their errors."""
+    with tempfile.TemporaryDirectory() as folder:
+        pipes = [CONTEXT.Pipe() for _ in range(n)]
+        arguments = [(cloudpickle.dumps(job), rank, n, f"{folder}/store", pipes[rank][1]) for rank in range(n)]
+        processes = [CONTEXT.Process(target=_main, args=given) for given in arguments]
+        for process, (_, far_end) in zip(processes, pipes, strict=True):
+            process.start()
+            far_end.close()
+        try:
+            results = []
+            for rank in sorted(set(range(n)) - set(lost)):
+                assert pipes[rank][0].poll(PATIENCE), f"rank {rank} hangs"
+                results.append(cloudpickle.loads(pipes[rank][0].recv_bytes()))
+        finally:
+            for process in processes:
+                process.kill()
+                process.join()
+    assert all(isinstance(result, Exception) == fails for result in results), results
+    return list(map(str, results)) if fails else results
+
+
+def network(seed=0, dtype=torch.float64):
+    torch.manual_seed(seed)
+    return torch.nn.Sequential(torch.nn.Linear(6, 8), torch.nn.Tanh(), torch.nn.Linear(8, 3)).to(dtype)
+
+
+def loss_of(model, rank, t):
+    inputs = torch.randn(5, 6, generator=torch.Generator().manual_seed(100 * t + rank)).to(next(model.parameters()))
+    return (model(inputs) - inputs[:, :3]).square().mean()
+
+
+def train(model, opt, ranks, steps, scheduler=None):
+    """A plain loop on the mean loss of these ranks' batches."""
+    for t in steps:
+        opt.zero_grad()
+        for rank in ranks:
+            (loss_of(model, rank, t) / len(ranks)).backward()
+        opt.step()
+        if scheduler:
+            scheduler.step()
+    return weights(model)
+
+
+def weights(model):
+    return torch.cat([p.detach().flatten() for p in model.parameters()])
+
+
+def delayed_top_k(model, **options):
+    return vr.torch_optimizer("dd_ef_sgd", model.parameters(), {"lr": 0.1, "tau": 2}, compressor="topk:10%", **options)

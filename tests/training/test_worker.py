@@ -1,0 +1,212 @@
+"""On real processes, a method takes the steps of ``simulate``, resumes bit for bit, and sends what it is charged."""
+
+import io
+import warnings
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+import torch
+from ranks import loss_of, network, on_ranks, train, weights
+from shipped import shipped
+
+import verify_rates as vr
+from verify_rates._training.coverage import obstacle_to_training
+from verify_rates.solvers._step_inspection import every_word
+
+pytestmark = pytest.mark.slow
+
+STEPS, SEED = 14, 3
+ROUNDING = 1e-9  # sums in another order, which Adam's quotient and orthogonalising amplify
+CHOSEN = {"gamma": 0.02, "H": 4, "tau": 2, "p": 0.5, "warmup": 4, "Q": 1, "compressed": 2, "attackers": 1, "slow": 1}
+
+
+def question(method, **changes):
+    """Hyper-parameters that switch the method's features on, with the compressor and the topology that it needs."""
+    hyper = {name: 0.5 for name in method.hyper._fields if name not in method.hyper._field_defaults}
+    chosen = {**method.usual, **CHOSEN, **({"compressed": 1} if method.name == "muloco" else {}), **changes}
+    hyper |= {name: value for name, value in chosen.items() if name in method.hyper._fields and type(value) is not str}
+    words = every_word(method, method.hypers(**hyper))
+    parts = {"topology": "ring"} if words & {"gossip", "push"} else {}
+    if words & {"compress", "masked"}:
+        parts["compressor"] = "randk:25%" if "masked" in words else "sign" if "signsgd" in method.name else "topk:12%"
+    return hyper, parts | {name: changes[name] for name in ("compressor", "topology") if name in changes}
+
+
+TRAINABLE = [name for name, m in shipped().items() if not obstacle_to_training(m, m.hypers(**question(m)[0]))]
+
+
+def through_a_file(state):
+    file = io.BytesIO()
+    torch.save(state, file)
+    return torch.load(io.BytesIO(file.getvalue()), weights_only=True)
+
+
+def assert_agrees(method, n=4, collective="direct", **changes):
+    hyper, parts = question(shipped().get(method) if isinstance(method, str) else method, **changes)
+    rng = np.random.default_rng(0)
+    x0, centres, slopes = rng.normal(size=48), rng.normal(size=(n, 48)), rng.uniform(0.5, 2, size=(n, 48))
+    problem = vr.make_problem(
+        name="bowls_of_ranks",
+        value=lambda x: (slopes * (x - centres) ** 2).sum() / (2 * n),
+        grad=lambda i, x: slopes[i] * (x - centres[i]),
+        n=n,
+        d=48,
+    )
+    final = vr.simulate(method, problem, hyper, steps=STEPS, seed=SEED, x0=x0, engine="numpy", **parts).final["x"][0]
+
+    def run(rank, interruptions):
+        def start():
+            x = torch.tensor(x0, requires_grad=True)
+            return x, vr.torch_optimizer(method, [x], hyper, seed=SEED, collective=collective, **parts)
+
+        x, opt = start()
+        while opt._worker.progress.t < STEPS:
+            if opt._calls in interruptions:
+                state = through_a_file(opt.state_dict())
+                opt.finish()
+                x, opt = start()
+                opt.load_state_dict(state)
+            x.grad = torch.tensor(slopes[rank] * (x.detach().numpy() - centres[rank]))
+            opt.step()
+        own = opt._worker.progress.model.get().numpy().ravel()
+        opt.finish()
+        return np.array([own, x.detach().numpy()])
+
+    straight, resumed = np.swapaxes(on_ranks(n, lambda rank: (run(rank, ()), run(rank, (5, 8)))), 0, 1)
+    rows = np.broadcast_to(final, (n, 48))
+    assert np.abs(rows - x0).max() > 1e4 * ROUNDING
+    np.testing.assert_allclose(straight[:, 0], rows, rtol=ROUNDING, atol=ROUNDING)
+    np.testing.assert_allclose(straight[0, 1], rows.mean(0), rtol=ROUNDING, atol=ROUNDING)
+    assert (straight[:, 1] == straight[0, 1]).all()
+    assert (resumed == straight).all()
+
+
+IN_CI = "dd_ef_sgd co2 diloco decoupled_diloco acco choco_sgd cold ef21_pp marina powersgd salientgrads loscar gtopk"
+
+
+@pytest.mark.exhaustive(in_ci=IN_CI.split())
+@pytest.mark.parametrize("name", TRAINABLE)
+def test_a_method_agrees_with_simulate_and_resumes(name):
+    assert_agrees(name)
+
+
+def test_most_of_the_catalogue_trains():
+    assert len(TRAINABLE) >= 90
+
+
+@pytest.mark.parametrize(
+    ("name", "options"),
+    [
+        ("co2", {"n": 2}),
+        ("co2", {"n": 3, "collective": "gloo"}),
+        ("dd_ef_sgd", {"n": 3, "collective": "gloo"}),
+        ("ef_sgd", {"n": 2, "collective": "gloo", "compressor": "hard_threshold:0.03"}),
+        ("diloco", {"n": 2, "compressed": 3, "compressor": "uplink: qsgd:8 + downlink: rounded:4"}),
+        ("push_sum", {"n": 3, "topology": "directed_ring"}),
+    ],
+)
+def test_other_exchanges_agree(name, options):
+    assert_agrees(name, **options)
+
+
+class Queued(NamedTuple):
+    x: vr.Shared
+    q: vr.PerWorkerQueue
+
+
+class Delay(NamedTuple):
+    gamma: float
+    tau: int
+
+
+@vr.method(state=Queued, hyper=Delay)
+def averages_after_the_queue(s, w, h, t):
+    q, old = vr.delay(w, s.q, h.gamma * vr.compress(w, vr.add_noise(w, vr.grad(w, s.x), 0.1)))
+    return Queued(s.x - vr.mean(w, old), q)
+
+
+def test_a_users_step_agrees():
+    assert_agrees(averages_after_the_queue, n=3)
+
+
+@pytest.mark.parametrize(
+    ("name", "compressor"), [("powersgd", None), ("muon", None), ("demo", "dct_topk(k=3, chunk=4)")]
+)
+def test_operations_on_matrices_act_on_each_tensor(name, compressor):
+    model = network()
+
+    def loss(i, x):
+        torch.nn.utils.vector_to_parameters(torch.tensor(x), model.parameters())
+        return loss_of(model, i, 0)
+
+    def gradient(i, x):
+        return torch.cat([g.flatten() for g in torch.autograd.grad(loss(i, x), list(model.parameters()))]).numpy()
+
+    def job(rank):
+        own = network()
+        return train(own, vr.torch_optimizer(name, own.parameters(), hyper, compressor=compressor), [rank], 5 * [0])
+
+    x0, shapes, hyper = weights(model).numpy(), [p.shape for p in model.parameters()], question(shipped()[name])[0]
+    functions = {"value": lambda x: (loss(0, x) + loss(1, x)).item() / 2, "grad": gradient}
+    problem = vr.make_problem(name="network_of_ranks", n=2, d=len(x0), shapes=shapes, **functions)
+    run = vr.simulate(name, problem, hyper, steps=5, x0=x0, compressor=compressor, engine="numpy")
+    np.testing.assert_allclose(on_ranks(2, job)[1], run.final["x"][0], atol=ROUNDING)
+
+
+# Their traffic is random, depends on the data, or changes during the first rounds.
+UNSTEADY = "scaffnew marina tamuna mt_dao_sgdm het zero_one_adam_scheduled"
+HEADERS = 0.02  # their share in a message of this model
+
+
+@pytest.mark.exhaustive(in_ci=["dd_ef_sgd", "ef21", "choco_sgd", "streaming_diloco", "powersgd", "signsgd_mv"])
+@pytest.mark.parametrize("name", sorted(set(TRAINABLE) - set(UNSTEADY.split())))
+def test_what_is_charged_travels(name):
+    hyper, parts = question(shipped()[name], p=1, attackers=0, rank=32, group=1)
+    shape = 256, 256
+
+    def job(rank):
+        warnings.filterwarnings("error", "a compressed message")
+        x = torch.nn.Parameter(torch.randn(shape))
+        opt = vr.torch_optimizer(name, [x], hyper, **parts)
+        sent = {}
+        while (t := opt._worker.progress.t) <= 16:
+            opt.state_dict()  # it waits for the replies under way
+            sent.setdefault(t, opt._direct.bytes_sent)
+            x.grad = torch.randn(shape)
+            opt.step()
+        opt.finish()
+        return (sent[16] - sent[8]) / 8
+
+    steady = hyper | ({"warmup": 0} if "warmup" in hyper else {})
+    charged = vr.traffic(name, steady, d=256**2, n=3, shapes=[shape], collective="direct", **parts).up_per_step / 8
+    assert np.mean(on_ranks(3, job)) == pytest.approx(charged, rel=HEADERS)
+
+
+@pytest.mark.parametrize(
+    ("method", "together", "ahead"),
+    [
+        ("dd_ef_sgd", 1, 2),
+        ("co2", 4, 11),
+        ("lasgd", 4, 4),
+        ("choco_sgd", 2, 1),
+        ("d_psgd", 2, 1),
+        (averages_after_the_queue, 3, 2),
+    ],
+    ids=lambda given: getattr(given, "name", None),
+)
+def test_a_rank_goes_on_while_the_other_computes(method, together, ahead):
+    """Rank 1 takes no step until rank 0 is ahead.  That works only if its messages left as early as possible."""
+    hyper, parts = question(shipped()[method] if isinstance(method, str) else method)
+
+    def job(rank):
+        model = network()
+        opt = vr.torch_optimizer(method, model.parameters(), hyper, timeout=60, **parts)
+        pause = together if rank else together + ahead
+        train(model, opt, [rank], range(pause))
+        torch.distributed.barrier()
+        train(model, opt, [rank], range(pause, 16))
+        opt.finish()
+        return weights(model)
+
+    assert torch.equal(*on_ranks(2, job))
