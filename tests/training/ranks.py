@@ -1,5 +1,6 @@
 """Run a function on several real processes over loopback.  They are forked from one that has loaded PyTorch."""
 
+import gc
 import multiprocessing
 import os
 import tempfile
@@ -7,15 +8,18 @@ import tempfile
 import cloudpickle
 import torch
 import torch.distributed as dist
+from shipped import shipped
 
 import verify_rates as vr
 
 PATIENCE = 300  # seconds, after which a rank counts as hanging
 CONTEXT = multiprocessing.get_context("forkserver")
-CONTEXT.set_forkserver_preload(["torch._dynamo", "pytest", "verify_rates._training.optimizer"])
+OUR_MODULES = ["verify_rates._training.optimizer", *(method.step.__module__ for method in shipped().values())]
+CONTEXT.set_forkserver_preload(["torch._dynamo", "pytest", *OUR_MODULES])
 
 
 def _main(job, rank, n, store, pipe):
+    gc.freeze()  # or each process would copy the libraries' memory while it looks for garbage
     os.environ["GLOO_SOCKET_IFNAME"] = "lo"
     torch.set_num_threads(1)
     dist.init_process_group("gloo", init_method=f"file://{store}", rank=rank, world_size=n)

@@ -78,9 +78,13 @@ class Parameters:
 
     def refuse_ddp(self) -> None:
         """DDP leaves no mark on the parameters, so this looks for the wrapper itself."""
-        own = set(self.trained)
-        for thing in gc.get_objects():
-            is_wrapper = issubclass(type(thing), DistributedDataParallel) and hasattr(thing, "reducer")
+        if not (torch.distributed.is_available() and torch.distributed.is_initialized()):
+            return
+        own, classes = set(self.trained), [DistributedDataParallel]
+        for wrapper in classes:
+            classes += wrapper.__subclasses__()
+        for thing in gc.get_referrers(*classes):
+            is_wrapper = type(thing) in classes and hasattr(thing, "reducer")
             if is_wrapper and not own.isdisjoint(thing.parameters()):
                 raise UsageError(
                     "the model is wrapped in DistributedDataParallel, which would average every gradient before the "

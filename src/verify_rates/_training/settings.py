@@ -128,7 +128,7 @@ class Settings:
         layout = [(tuple(tensor.shape), tensor.dtype, tensor.requires_grad) for tensor in parameters.tensors]
         compressors = [getattr(item, "describe", lambda: "custom")() for item in self.compressors(parameters)]
         return {
-            "the method": self.method.name,
+            "the method": str(self.method.name),
             **{name: "a schedule" if _is_schedule(value) else repr(float(value)) for name, value in fixed.items()},
             "the number of ranks": str(n),
             "the sizes of the parameter groups": str(parameters.sizes),
