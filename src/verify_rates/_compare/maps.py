@@ -5,9 +5,9 @@ To price a run is to turn its steps into seconds on some network (``Link``).
 
 A map has a layer of cells for each method on each problem.  Each cell is an experiment: the method with that cell's
 hyper-parameters.  These are tuned as in any comparison, and then joined into one study with a point for each cell.  SGD
-gets a layer too, since all gains are measured against it.
+gets a layer too, since all gains are taken over it, and so does each rival.  Their cells differ only in the network.
 
-A ``Point`` has three times: ``tuned`` is measured, ``predicted`` is that of a quadratic model, and ``bound`` is proved.
+A ``Point`` has three times: ``tuned`` is simulated, ``predicted`` is that of a quadratic model, and ``bound`` is proved.
 """
 
 from __future__ import annotations
@@ -15,21 +15,37 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from typing import NamedTuple
 
+from verify_rates._compare.advice import advise
 from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.map_text import tabulate_runs
+from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.result import Basis, Pending, Point, Study
 from verify_rates._compare.question.axes import Link
 from verify_rates._compare.question.entries import Entry, read_entry
 from verify_rates._compare.question.grid import Grid, as_axes, fix_at_cell, list_cells
 from verify_rates._compare.question.plan import Plan
+from verify_rates._compare.question.rivals import list_rivals
 from verify_rates._compare.question.settings import BATCHES, Choice, Settings
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.experiment import SGD, Experiment
-from verify_rates._compare.work import compute_studies, make_experiment
-from verify_rates._support.progress import shown
+from verify_rates._compare.work import cached_studies, compute_studies, make_experiment
+from verify_rates._support.progress import is_wanted, shown
 from verify_rates._support.threads import one_thread
+from verify_rates._work.process_pool import tell
 from verify_rates.errors import Unsupported
+
+_Key = tuple[int, str]  # of an experiment: its task's id, and its method's label
+
+
+class _Layer(NamedTuple):
+    """One method on one task.  A rival keeps its own hyper-parameters in every cell, and gets no bound."""
+
+    task: Task
+    entry: Entry
+    is_rival: bool = False
 
 
 class _TunedCell(NamedTuple):
@@ -51,12 +67,18 @@ class MapMaker:
     network: str
     jobs: int
     scheduler: str | None
+    has_rivals: bool
 
     def make(self) -> Comparison:
         """Tune every cell."""
+        if self._waits_for_proofs():
+            (runs,) = self._tune([self.grid], replace(self.plan, worst_case=False))
+            table = tabulate_runs(self._as_comparison(self._join(runs), self.grid))
+            tell(f"the runs are finished.\n\n{table}\n\nThe proofs begin now")
         (layers,) = self._tune([self.grid], self.plan)
-        studies = [_join_cells(entry, layer) for (_, entry), layer in zip(self._layers, layers, strict=True)]
+        studies = self._join(layers)
         result = self._as_comparison(studies, self.grid)
+        result = replace(result, advice=_advise_on_winner(result, studies, layers))
 
         def prepare(networks: Sequence[Settings]) -> Callable[[Settings], Comparison]:
             return self._prepare_moves(studies, layers, networks)
@@ -64,37 +86,58 @@ class MapMaker:
         # A move is that of a slider.  It needs more tuning, which waits until the user asks for sliders.
         return replace(result, _prepare_moves=Pending(lambda: prepare, None))
 
-    @property
-    def _layers(self) -> list[tuple[Task, Entry]]:
-        """The task and the method of each layer.  Those of SGD come last."""
-        named = [(task, entry) for task in self.tasks for entry in self.entries]
-        return named + [(task, read_entry(SGD)) for task in self.tasks]
+    def _waits_for_proofs(self) -> bool:
+        """Return whether proofs are still to come, and the runs can be shown before them without being made twice."""
+        if not (is_wanted() and self.plan.worst_case) or self.plan.predict_only or self.tasks[0].is_training:
+            return False
+        experiments = self._make_experiments(self.grid.links, self.plan)[0].values()
+        return all(experiment.cache.stamp for experiment in experiments) and not all(map(cached_studies, experiments))
+
+    @cached_property
+    def _layers(self) -> list[_Layer]:
+        """The mapped methods, then SGD, and last the rivals."""
+        layers = [_Layer(task, entry) for task in self.tasks for entry in self.entries]
+        layers += [_Layer(task, read_entry(SGD)) for task in self.tasks]
+        for task in self.tasks if self.has_rivals else ():
+            layers += [_Layer(task, rival, is_rival=True) for rival in list_rivals(task, self.entries)]
+        return layers
+
+    def _join(self, layers: Sequence[Sequence[_TunedCell]]) -> list[Study]:
+        return [_join_cells(layer, cells) for layer, cells in zip(self._layers, layers, strict=True)]
 
     def _as_comparison(self, studies: list[Study], grid: Grid) -> Comparison:
-        named, baselines = studies[: -len(self.tasks)], studies[-len(self.tasks) :]
-        numbers = [point.value for point in named[0].points]
-        return Comparison("cell", numbers, self.network, named, fixed=grid.fixed, over=grid.over, baselines=baselines)
+        first_sgd = len(self.tasks) * len(self.entries)
+        first_rival = first_sgd + len(self.tasks)
+        numbers = [point.value for point in studies[0].points]
+        result = Comparison("cell", numbers, self.network, studies[:first_sgd], fixed=grid.fixed, over=grid.over)
+        return replace(result, baselines=studies[first_sgd:first_rival], rivals=studies[first_rival:])
 
-    def _tune(self, grids: Sequence[Grid], plan: Plan) -> list[list[list[_TunedCell]]]:
-        """Return the tuned cells, indexed by grid, layer and cell.  The grids differ in their fixed network alone."""
-        links = [link for grid in grids for link in grid.links]
+    def _make_experiments(self, links: Sequence[Link], plan: Plan) -> tuple[dict[_Key, Experiment], list[list[_Key]]]:
+        """Return the distinct experiments, and for each layer the keys of its cells.
 
-        # Cells that differ only in their network, or in a quantity that the method lacks, share one experiment.
-        experiments: dict[tuple[int, str], Experiment] = {}
+        Cells that differ only in their network, or in a quantity that the method lacks, share one experiment.
+        """
+        experiments: dict[_Key, Experiment] = {}
         keys_by_layer = []
-        for task, entry in self._layers:
-            own_plan = replace(plan, axes=as_axes([_link_of(entry, link) for link in links]))
-            variants = [fix_at_cell(entry, cell) for cell in list_cells(self.grid.over)]
+        for task, entry, is_rival in self._layers:
+            axes = as_axes([_link_of(entry, link) for link in links])
+            own_plan = replace(plan, axes=axes, worst_case=plan.worst_case and not is_rival)
+            variants = [entry if is_rival else fix_at_cell(entry, cell) for cell in list_cells(self.grid.over)]
             keys = [(id(task), variant.label) for variant in variants]
             for key, variant in zip(keys, variants, strict=True):
                 if key not in experiments:
                     experiments[key] = make_experiment(variant, task, own_plan)
             keys_by_layer.append(keys)
+        return experiments, keys_by_layer
+
+    def _tune(self, grids: Sequence[Grid], plan: Plan) -> list[list[list[_TunedCell]]]:
+        """Return the tuned cells, indexed by grid, layer and cell.  The grids differ in their fixed network alone."""
+        experiments, keys_by_layer = self._make_experiments([link for grid in grids for link in grid.links], plan)
         studies = dict(
             zip(experiments, compute_studies(list(experiments.values()), self.jobs, self.scheduler), strict=True)
         )
 
-        def look_up(key: tuple[int, str], link: Link) -> _TunedCell:
+        def look_up(key: _Key, link: Link) -> _TunedCell:
             experiment = experiments[key]
             link = _link_of(experiment.entry, link)
             return _TunedCell(experiment, link, studies[key][experiment.plan.links.index(link)])
@@ -131,6 +174,18 @@ class MapMaker:
         return replace(self.grid, fixed={**self.grid.fixed, **network})
 
 
+def _advise_on_winner(
+    result: Comparison, studies: Sequence[Study], layers: Sequence[Sequence[_TunedCell]]
+) -> list[str]:
+    """Write the next step for the first problem's best cell, or for the rival that beats all cells."""
+    (panel, *_), *other_problems = panels_of(result)
+    if not panel.cells_with_time:
+        return []
+    winner = panel.strongest_rival(panel.best) if panel.is_beaten(panel.best) else panel.leader(panel.best)
+    cell = next(cells[panel.best] for study, cells in zip(studies, layers, strict=True) if study is winner)
+    return advise(cell.experiment, cell.link, cell.study, names_problem=bool(other_problems))
+
+
 def _link_of(entry: Entry, link: Link) -> Link:
     """Return the link without its delta if the method does not compress, so that it is tuned once for all deltas."""
     return link if entry.compresses else link._replace(delta=None)
@@ -140,16 +195,20 @@ def _number_cells(points: Sequence[Point]) -> list[Point]:
     return [replace(point, value=number) for number, point in enumerate(points)]
 
 
-def _join_cells(entry: Entry, layer: Sequence[_TunedCell]) -> Study:
+def _join_cells(layer: _Layer, cells: Sequence[_TunedCell]) -> Study:
     """Return one study, with what any of the cells has to remark."""
-    studies = [cell.study for cell in layer]
+    entry, studies = layer.entry, [cell.study for cell in cells]
+    title = entry.method.title if layer.is_rival else entry.title
+    reasons = [study.why_no_prediction for study in studies]
+    if all(reasons):  # so the reason is about the method, and not about one cell
+        reasons = [study.why_no_prediction.replace(study.title, title) for study in studies]
     # A cell that has a bound also has its description.
     with_bound = (study for study in studies if study.basis is not Basis.RUNS)
     first = next(with_bound, studies[0])
     return replace(
         first,
         method=entry.label,
-        title=entry.title,
+        title=title,
         points=_number_cells([study.points[0] for study in studies]),
         traces=[],
         line=[],
@@ -158,7 +217,7 @@ def _join_cells(entry: Entry, layer: Sequence[_TunedCell]) -> Study:
         remarks=list(dict.fromkeys(remark for study in studies for remark in study.remarks)),
         # Of texts, `max` picks one that is not empty.
         shortfall=max(study.shortfall for study in studies),
-        why_no_prediction=max(study.why_no_prediction for study in studies),
+        why_no_prediction=max(reasons),
         bound_accuracy=" or ".join(sorted({study.bound_accuracy for study in studies} - {""})),
         has_unchecked_rate=any(study.has_unchecked_rate for study in studies),
     )

@@ -66,7 +66,11 @@ def summarise_in_a_line(studies: Sequence[Study]) -> str:
     times = list(filter(math.isfinite, times))
     name = f"{first.title} on {first.problem}"
     if not times:
-        return f"{name} has not arrived" if first.is_measured else f"{name} is predicted not to reach the accuracy"
+        return (
+            f"{name} did not reach the target"
+            if first.is_measured
+            else f"{name} is predicted not to reach the accuracy"
+        )
     if first.is_measured:
         return f"{name} needs {format_range(times, format_number)} s with its first seeds"
     return f"{name} is predicted to need {format_range(times, format_number)} s"

@@ -20,12 +20,12 @@ from functools import cache
 import numpy as np
 
 from verify_rates._compare.answer.result import CLOSE, Arrived, Basis, Point, Study, Trace, Tuning
-from verify_rates._compare.number_formats import format_quantity
+from verify_rates._compare.number_formats import REDUCES_TO, format_quantity
 from verify_rates._compare.question.axes import Axis, Link
 from verify_rates._compare.question.entries import DELAY
 from verify_rates._compare.question.settings import BATCHES, Choice, batches_of, without_batches
 from verify_rates._compare.runs.experiment import Experiment
-from verify_rates._compare.runs.probes import has_momentum, is_plain_sgd
+from verify_rates._compare.runs.probes import has_momentum, is_plain_sgd, name_simpler_method
 from verify_rates._compare.runs.remarks import describe_runs, explain_shortfall, warn_of_brief_runs
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.special_case import find_sgd_case
@@ -64,6 +64,7 @@ class StudyBuilder:
         self._favourites: dict[Link, list[Choice]] = {}  # the predicted best choice, and its runners-up
         self._predicted_steps: dict[Choice, float] = {}
         self._is_plain_sgd = cache(lambda choice: is_plain_sgd(experiment, choice))
+        self._simpler_method = cache(lambda choice: name_simpler_method(experiment, choice))
 
     def results(self) -> list[Study]:
         """Predict, tune, add the worst case, and return one study for each axis."""
@@ -241,9 +242,13 @@ class StudyBuilder:
         experiment = self.experiment
         spaces = [self._spaces[link] for link in axis.links]
         shortfalls = (explain_shortfall(experiment, self._best_on(space)[1]) for space in spaces)
+        points = [self._make_point(value, space) for value, space in zip(axis.values, spaces, strict=True)]
+        misses = [link for link, point in zip(axis.links, points, strict=True) if point.is_mispredicted]
+        causes = self.predictor.explain_misses([choice for link in misses for choice in self._favourites[link][:1]])
         return replace(
             self._add_predicted_curve(common, axis),
-            points=[self._make_point(value, space) for value, space in zip(axis.values, spaces, strict=True)],
+            points=points,
+            remarks=[*common.remarks, *causes],
             traces=[
                 self._make_error_curve(space, *self._best_on(space)) for space in spaces if not experiment.plan.is_map
             ],
@@ -286,13 +291,14 @@ class StudyBuilder:
         return replace(point, unpaid=self._describe_unused_ideas(space, choice), at_ends=join_with_and(ends))
 
     def _describe_unused_ideas(self, space: SearchSpace, choice: Choice) -> str:
-        """Say which of the method's ideas this choice turns off, as in "local steps do not pay: the best H is 1"."""
+        """Say which of the method's ideas this choice turns off, as in "local steps do not help: the best H is 1"."""
         turned_off = [setting for setting in space.settings if setting.is_tuned and choice[setting.name] == setting.off]
         if not turned_off:
             return ""
         values = join_with_and([f"the best {setting.label} is {setting.off:g}" for setting in turned_off])
-        plain = ", which is plain SGD" if self._is_plain_sgd(Choice(without_batches(choice))) else ""
-        return f"{join_with_and([setting.when_off for setting in turned_off])}: {values}{plain}"
+        simpler = self._simpler_method(Choice(without_batches(choice)))
+        reduction = f"{REDUCES_TO}{simpler}" if simpler else ""
+        return f"{join_with_and([setting.when_off for setting in turned_off])}: {values}{reduction}"
 
     def _add_prediction(self, point: Point, space: SearchSpace) -> Point:
         """Fill in the predicted seconds and settings.  The seconds are inf if the model never converges."""

@@ -77,9 +77,13 @@ def _require_deco_assumptions(entry: Entry, task: Task, plan: Plan) -> None:
     if named := [name for name, is_given in unmodelled.items() if is_given]:
         raise UsageError(f"DeCo's rule is for one transfer a step, and not for {named[0]}; leave one of them out.")
     if not (messages and messages.is_tuned) or any(link.delta is not None for link in plan.links):
-        raise UsageError(f"{entry.label} chooses the share itself; leave delta out, and name topk or randk without k.")
+        raise UsageError(
+            f"{entry.label} chooses the compression ratio itself; leave delta out, and name topk or randk without k."
+        )
     if plan.predict_only and entry.adapts:
-        raise UsageError(f"{ADAPTIVE} changes its delay and its share, which has no prediction; it needs runs.")
+        raise UsageError(
+            f"{ADAPTIVE} changes its delay and its compression ratio, which has no prediction; it needs runs."
+        )
 
 
 def compute_studies_on_trace(
@@ -164,7 +168,7 @@ def _insert_adaptive_choices(experiment: AdaptiveDeco, study: Study) -> Study:
     return replace(
         study,
         points=[replace(point, tuned_settings=means, **NO_PREDICTION)],  # type: ignore[arg-type]
-        why_no_prediction=f"{title} has no prediction, since its delay and its share change",
+        why_no_prediction=f"{title} has no prediction, since its delay and its compression ratio change",
         predicted_line=[],
         remarks=[*study.remarks, *remarks],
     )

@@ -18,6 +18,7 @@ from verify_rates._compare.answer.notes import describe_setup, describe_tuning, 
 from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.races import Race, make_races
 from verify_rates._compare.answer.result import CLOSE, Point, Study
+from verify_rates._compare.answer.tuned_values import tuned_values
 from verify_rates._compare.answer.winners import summarise
 from verify_rates._compare.number_formats import format_quantity, format_range
 from verify_rates._pages.markup import embedded, filled
@@ -32,7 +33,7 @@ BANDS = (
     "Each band reaches from the time that an explicit function forces up to the bound."
 )
 HOW_TO_READ = (
-    "Times without a unit are seconds. Under a measured time stand its 95 % interval and the values that tuning chose. "
+    "Times without a unit are seconds. Under a simulated time stand its 95 % interval and the values that tuning chose. "
     f"A ! marks a prediction that is off by more than a factor of {CLOSE}."
 )
 
@@ -50,7 +51,7 @@ def page_of(result: Comparison) -> str:
         answer=escape(answer),
         opening=f"<p>{escape(' '.join(opening))}</p>",
         seconds=embedded(known.plot(), SECONDS, DPI),
-        times=_times(races),
+        times=_times(races) + _next_step(known),
         caveats=f"{_list(warnings)}<p>{escape(' '.join(short_answer.describe_theory(known.studies, races)))}</p>",
         setup="".join(f"<dt>{escape(term)}<dd>{_lines(lines)}" for term, lines in _setup(known, races) if lines),
         details="".join(_folded(*part) for part in _details(known)),
@@ -67,12 +68,17 @@ def _page_of_map(result: Comparison) -> str:
         answer=escape(answer),
         opening=f"<p>{escape(' '.join(opening))}</p>",
         seconds=embedded(result.plot(title=""), "The seconds to the target in each cell.", DPI),
-        times="",
+        times=_next_step(result),
         caveats=_list(map_text.findings(result, rows, len(rows))),
         setup=f"<dt>Network<dd>{escape(map_text.describe_modelling(result))}<dt>Notes<dd>{_lines(notes)}",
         details=_folded("All times and tuned values", f"<pre>{escape(result.details())}</pre>"),
         made=escape(f"verify-rates {versions()['verify-rates']}"),
     )
+
+
+def _next_step(result: Comparison) -> str:
+    advice = "\n".join(result.advice)
+    return f"<pre>{escape(advice)}</pre>" if advice else ""
 
 
 def _verdict(studies: Sequence[Study]) -> list[str]:
@@ -109,7 +115,7 @@ def _setup(result: Comparison, races: Sequence[Race]) -> Iterator[tuple[str, lis
     shared = [line for line in tasks[0] if all(line in task for task in tasks)]
     yield "Data and task", [f"{line}." for line in shared]
     networks = [_range_of_networks(sweep) for sweep in result.sweeps]
-    yield "Networks", [*networks, f"The seconds are modelled: {result.network}."]
+    yield "Networks", [*networks, f"Wall-clock time is simulated: {result.network}."]
     yield "Tuning", list(dict.fromkeys(f"{note}." for race in races for note in describe_tuning(race.studies)))
     methods = (note for study in result.studies for note in describe_setup(study))
     yield "Methods", [f"{note}." for note in dict.fromkeys(methods)]
@@ -130,12 +136,9 @@ def _chosen(study: Study, points: Sequence[Point]) -> str:
     """The range of each tuned value over the networks on which the method arrives."""
     values: dict[str, list[float]] = {}
     for point in (point for point in points if math.isfinite(point.tuned)):
-        if study.is_measured:
-            gamma, settings, batches = point.tuned_gamma, point.tuned_settings, point.tuned_batches
-        else:
-            gamma, settings, batches = point.predicted_gamma, point.predicted_settings, point.predicted_batches
+        settings, batches, gamma = tuned_values(study, point)
         has_batches = study.tuning and len(study.tuning.batches) > 1
-        for name, value in {"step size": gamma, **settings, **({"B": batches} if has_batches else {})}.items():
+        for name, value in {"learning rate": gamma, **settings, **({"B": batches} if has_batches else {})}.items():
             values.setdefault(name, []).append(value)
     ranges = ", ".join(f"{name} = {format_range(each, tables.format_setting)}" for name, each in values.items())
     return ranges and f"{study.title}: {ranges}."

@@ -38,13 +38,13 @@ NO_BREAK = "\N{NO-BREAK SPACE}"
 FIRST, UNDECIDED, OTHER = house.ORANGE, "#f7c4a8", "#c8c8c8"
 FIRST_IN_TEXT = "#c24e08"
 MEANINGS = {FIRST: "fastest, or tied for first", UNDECIDED: "first place undecided"}
-DEALT = {Split.AT_RANDOM: "samples dealt at random", Split.BY_LABEL: "samples sorted by label"}
+DEALT = {Split.AT_RANDOM: "IID split", Split.BY_LABEL: "sorted by label"}
 
 
 def bars_figure(races: Sequence[Race], network: str, width: float) -> Figure:
     """A row for each problem, and in it a panel for each network.  Every panel has its own linear scale."""
     studies = races[0].studies
-    tasks = [f"{problem_in_words(race.problem)}: seconds until {race.studies[0].accuracy}" for race in races]
+    tasks = [f"{problem_in_words(race.problem)}: simulated seconds until {race.studies[0].accuracy}" for race in races]
     is_one_task = len(set(tasks)) == 1 and all(race.workers for race in races)
     headings = [_heading(race, "" if is_one_task else task, width) for race, task in zip(races, tasks, strict=True)]
     sentences = [f"{tasks[0]}."] if is_one_task else []
@@ -165,5 +165,5 @@ def _keys(races: Sequence[Race]) -> list[Artist]:
     if any(point.tuned_low < point.tuned_high for point in every):
         keys.append(Line2D([], [], color=house.BLACK, lw=0.7, label="95 % interval"))
     if is_measured and not all(math.isnan(point.predicted) for point in every):
-        keys.append(Line2D([], [], color=house.BLUE, marker="|", ms=9, mew=1.0, ls="", label="predicted by theory"))
+        keys.append(Line2D([], [], color=house.BLUE, marker="|", ms=9, mew=1.0, ls="", label="predicted"))
     return keys

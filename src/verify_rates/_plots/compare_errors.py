@@ -52,7 +52,7 @@ def errors_figure(result: Comparison, width: float, at: str | float | None, bits
         part.suptitle(title_of(group[0], part), size=9, weight="bold")
     network = {sweep.axis: sweep.values[place], **sweep.fixed}
     link = join_with_and([f"{name} {format_quantity(name, value)}" for name, value in network.items()])
-    caption = f"Mean and range of fresh seeds, tuned at {link}. Seconds are modelled: {result.network}."
+    caption = f"Mean and range of fresh seeds, tuned at {link}. Wall-clock time is simulated: {result.network}."
     figure.supxlabel(no_formula(textwrap.fill(caption, round(LETTERS_AN_INCH * width))), size=7)
     return figure
 

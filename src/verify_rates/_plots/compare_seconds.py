@@ -41,7 +41,7 @@ APART = 2.2  # points between the marks of two methods on one network
 MOST_TICKS = 5
 LETTERS_AN_INCH = 21  # of small text
 TITLE_LETTERS_AN_INCH = 16
-AXES = {"latency": "latency", "bandwidth": "bandwidth in bit/s", "delta": r"share of the entries sent, $\delta$"}
+AXES = {"latency": "latency", "bandwidth": "bandwidth in bit/s", "delta": r"compression ratio $\delta = k/d$"}
 EDGES = {Basis.THEOREM: "-", Basis.RATE: "-", Basis.CLAIM: "-.", Basis.ORDER: "--"}
 CLAIMED = {Basis.CLAIM: "claimed bound", Basis.ORDER: "claimed order, constants 1"}
 DURATIONS = {"1 ms": 1e-3, "1 s": 1, "1 min": 60, "1 hour": 3600, "1 day": 86400, "1 month": YEAR / 12, "1 year": YEAR}
@@ -179,7 +179,7 @@ def _networks(axes: Axes, sweep: Comparison) -> None:
 
 def _seconds(axes: Axes, study: Study) -> None:
     error, _, share = study.accuracy.partition(" is ")
-    axes.set_ylabel(f"seconds to cut {error}\nto {share}", size=8, linespacing=1.0)
+    axes.set_ylabel(f"simulated seconds\nto cut {error}\nto {share}", size=8, linespacing=1.0)
     if not np.isfinite(axes.dataLim.intervaly).all():
         reason = "no run reaches\nthe accuracy" if study.is_measured else "no time\nis predicted"
         axes.text(0.5, 0.5, reason, transform=axes.transAxes, ha="center", size="small")
@@ -252,7 +252,7 @@ def _legends(axes: Axes, result: Comparison, width: float, has_strip: bool) -> N
     ink = house.BLACK
     points = [point for study in studies for point in study.points]
     runs = (
-        "runs, with 95 % intervals" if any(point.tuned_low < point.tuned_high for point in points) else "measured runs"
+        "runs, with 95 % intervals" if any(point.tuned_low < point.tuned_high for point in points) else "simulated runs"
     )
     marks: list[Artist] = []
     if studies[0].is_measured:
@@ -262,9 +262,9 @@ def _legends(axes: Axes, result: Comparison, width: float, has_strip: bool) -> N
             label = no_formula(f"{study.title} at the given batch")
             marks.append(Line2D([], [], color=colour, lw=1.0, alpha=FAINT, label=label))
     if studies[0].is_measured and any(study.predicted_line for study in studies):
-        marks.append(Line2D([], [], color=ink, label="theory, with nothing fitted"))
+        marks.append(Line2D([], [], color=ink, label="predicted by a quadratic model"))
     if any(point.is_mispredicted for point in points):
-        label = f"theory is off by over {CLOSE} times"
+        label = f"prediction is off by over {CLOSE} times"
         marks.append(Line2D([], [], color=ink, marker="o", ms=3.6, ls="", mfc="white", label=label))
     if has_strip and any(math.isfinite(point.forced) for study in studies for point in study.points):
         marks.append(Patch(color=ink, alpha=BAND_ALPHA, lw=0, label="from a hard function up to the bound"))

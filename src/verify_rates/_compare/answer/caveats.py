@@ -16,6 +16,7 @@ from verify_rates._compare.answer.asynchrony import describe_asynchrony, note_mi
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
+from verify_rates._compare.answer.tuned_values import reduced_method
 from verify_rates._compare.answer.winners import fastest, warn_of_early_cuts
 from verify_rates._support.lists import join_with_and
 
@@ -40,11 +41,11 @@ def list_caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
     asynchronous = [f"{sentence}." for sentence in (*describe_asynchrony(studies), *note_missing_theory(studies))]
     sentences = asynchronous + sentences
     if len(races[0].studies) > 1:
-        sentences += [*_warn_of_plain_sgd(races), *_warn_of_momentum(races), *_warn_of_edges(races)]
+        sentences += [*_warn_of_reduced_methods(races), *_warn_of_momentum(races), *_warn_of_edges(races)]
     return sentences
 
 
-def list_map_caveats(races: Sequence[Race]) -> list[str]:
+def list_map_caveats(races: Sequence[Race], rivals: Sequence[Study]) -> list[str]:
     """Return the caveats of a map over parameters such as tau and delta.  There a method always has a rival: SGD."""
     found = [
         sentence
@@ -52,7 +53,10 @@ def list_map_caveats(races: Sequence[Race]) -> list[str]:
         for sentence in (*_collect_warnings(race), *_warn_of_missing_times(race), *_warn_of_split(race, races))
     ]
     studies = races[0].studies
-    if any(study.tuning and study.tuning.has_momentum for study in studies) and not has_fair_baseline(studies):
+    if not studies[0].is_measured:
+        found += [f"{study.why_no_prediction}." for race in races for study in race.studies if study.why_no_prediction]
+    has_momentum = any(study.tuning and study.tuning.has_momentum for study in studies)
+    if has_momentum and not has_fair_baseline([*studies, *rivals]):
         found.append(f"Momentum alone may explain a gain over SGD; a fair baseline is {FAIR_BASELINE}.")
     return list(dict.fromkeys([*found, *_warn_of_edges(races)]))
 
@@ -77,12 +81,9 @@ def _warn_of_split(race: Race, races: Sequence[Race]) -> Iterator[str]:
     if splits.issuperset(Split):
         return
     if race.split is Split.BY_LABEL:
-        yield (
-            "The samples are sorted by label, so the workers are unlike. That can decide the result, above all for "
-            "local steps. The problem's option shards=homogeneous deals them at random."
-        )
+        yield "The data are non-IID (sorted by label). With the problem's shards=iid, another method may win."
     elif race.split is Split.AT_RANDOM:
-        yield "The samples are dealt at random. With the problem's option shards=label, another method may win."
+        yield "The data are IID. With the problem's option shards=label (non-IID), another method may win."
 
 
 def has_fair_baseline(studies: Sequence[Study]) -> bool:
@@ -90,20 +91,20 @@ def has_fair_baseline(studies: Sequence[Study]) -> bool:
     return any(study.method.partition("(")[0] == "sgd_momentum" for study in studies)
 
 
-def _warn_of_plain_sgd(races: Sequence[Race]) -> Iterator[str]:
+def _warn_of_reduced_methods(races: Sequence[Race]) -> Iterator[str]:
     """Name the methods that come first, ahead of some other, only after tuning has turned their idea off."""
-    counts: Counter[str] = Counter()
+    counts_by_simpler: dict[str, Counter[str]] = {}
     for race in races:
         for points in race.cases:
             leaders = fastest(points)
-            if len(leaders) < len(points):
-                # `unpaid` reads like "local steps do not pay: the best H is 1, which is plain SGD".
-                counts.update(race.studies[k].title for k in leaders if points[k].unpaid.endswith("plain SGD"))
-    if counts:
+            for leader in leaders if len(leaders) < len(points) else ():
+                if simpler := reduced_method(points[leader]):
+                    counts_by_simpler.setdefault(simpler, Counter())[race.studies[leader].title] += 1
+    for simpler, counts in counts_by_simpler.items():
         where = join_with_and(
             [f"{title} in {count} {'case' if count == 1 else 'cases'}" for title, count in counts.items()]
         )
-        yield f"First place goes to a method that tuning has made plain SGD: {where}."
+        yield f"First place goes to a method that tuning has made {simpler}: {where}."
 
 
 def _warn_of_momentum(races: Sequence[Race]) -> Iterator[str]:
@@ -117,7 +118,7 @@ def _warn_of_momentum(races: Sequence[Race]) -> Iterator[str]:
         for points in race.cases:
             winners = fastest(points)
             if with_momentum.issuperset(winners):
-                leaders.update(winners)
+                leaders.update(winner for winner in winners if not reduced_method(points[winner]))
     if leaders:
         names = join_with_and(studies[index].title for index in sorted(leaders))
         yield f"Momentum alone may explain the lead of {names}; a fair baseline is {FAIR_BASELINE}."

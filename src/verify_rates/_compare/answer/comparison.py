@@ -17,7 +17,7 @@ import csv
 import io
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import deepcopy
-from dataclasses import dataclass, field, is_dataclass
+from dataclasses import dataclass, field, is_dataclass, replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
@@ -60,7 +60,8 @@ with later():
     from verify_rates._compare.answer.latex import typeset_theorems
 
 FORMAT, FORMAT_OF_MAP = "comparison 1", "comparison map 1"
-OPTIONAL = ("arrivals", "tuned_by_start", "over", "baselines")  # fields that the data have only where they apply
+# The fields that the data have only where they apply.
+OPTIONAL = ("arrivals", "tuned_by_start", "over", "baselines", "rivals", "advice")
 # The times that come first in a frame: of the bound; of runs at its step size, on our hard function and on the data; of
 # tuned runs; of the quadratic model; and the time that an explicit function forces.
 FIRST_TIMES = ("bound", "hard", "data", "tuned", "predicted", "forced")
@@ -71,7 +72,7 @@ Data = Mapping[str, Any]  # as read from JSON
 
 @dataclass(frozen=True, repr=False)
 class Comparison(Plain):
-    """Seconds to an accuracy as measured, as predicted and in the worst case; and the verdict.
+    """Seconds to an accuracy as simulated, as predicted and in the worst case; and the verdict.
 
     Attributes
     ----------
@@ -82,6 +83,8 @@ class Comparison(Plain):
     fixed : the other two of latency, bandwidth and delta, as far as they are fixed.
     over, baselines : the quantities of a map with their values, and SGD's study on each problem.  The axis of a map is
         "cell", and its studies have a point for each cell, row by row.
+    rivals : the studies of a map's simple rivals, such as SGD with momentum.
+    advice : the lines that end the answer, with the winner's call of :func:`verify_rates.torch_optimizer`.
     """
 
     axis: str
@@ -93,6 +96,8 @@ class Comparison(Plain):
     over: dict[str, list[float]] = field(default_factory=dict)
     baselines: list[Study] = field(default_factory=list)
     _prepare_moves: Pending[PrepareMoves | None] | None = field(default=None, compare=False)  # no copy has it
+    rivals: list[Study] = field(default_factory=list)
+    advice: list[str] = field(default_factory=list)
 
     @property
     def sweeps(self) -> list[Comparison]:
@@ -123,7 +128,7 @@ class Comparison(Plain):
             raise AssertionError("\n".join(text.write_verdict(self.studies)))
 
     def __str__(self) -> str:
-        return short_map(self) if self.over else short_answer(self.sweeps, self.network)
+        return short_map(self) if self.over else short_answer(self.sweeps, self.network, self.advice)
 
     __repr__ = __str__
 
@@ -151,7 +156,7 @@ class Comparison(Plain):
         """The seconds, at the width of the venue's page: a map, bars for up to three networks, or else lines.
 
         ``bands`` draws lines under the bands of the worst case, which a comparison with a claim always has.
-        ``panel`` picks one of a map: "measured", "predicted" or "proved".  The file holds the data too.
+        ``panel`` picks one of a map: "simulated", "predicted" or "proved".  The file holds the data too.
         """
         return views.figure(self, path, part="seconds", bands=bands, panel=panel, style=style)
 
@@ -177,8 +182,9 @@ class Comparison(Plain):
     def to_frame(self) -> DataFrame:
         """One row for each problem, method and network of the axis.  The times are in seconds.
 
-        ``tuned`` is measured, and the worst case lies between ``forced`` and ``bound``.
+        ``tuned`` is simulated, and the worst case lies between ``forced`` and ``bound``.
         A map has a row for each cell, a column for each quantity, SGD's time ``sgd``, and the ``gain`` over it.
+        Each rival's time has a column too, such as ``rival_local_sgd``.
         """
         return optional("pandas", "tables").DataFrame(list(_table_rows(self)))
 
@@ -219,7 +225,9 @@ class Comparison(Plain):
         over_bandwidth = cls.from_dict(data["over_bandwidth"]) if data.get("over_bandwidth") else None
         fixed, over = data.get("fixed", {}), dict(data.get("over", ()))
         baselines = [study_from_data(study) for study in data.get("baselines", ())]
-        return cls(data["axis"], data["values"], data["network"], studies, over_bandwidth, fixed, over, baselines)
+        rivals = [study_from_data(study) for study in data.get("rivals", ())]
+        result = cls(data["axis"], data["values"], data["network"], studies, over_bandwidth, fixed, over, baselines)
+        return replace(result, rivals=rivals, advice=list(data.get("advice", ())))
 
 
 def _table_rows(result: Comparison) -> Iterator[dict[str, object]]:
@@ -241,6 +249,8 @@ def _table_rows(result: Comparison) -> Iterator[dict[str, object]]:
                 time = "tuned" if study.is_measured else "predicted"
                 sgd_seconds = getattr(baselines[study.problem].points[index], time)
                 leading |= {"sgd": sgd_seconds, "gain": sgd_seconds / fields[time]}
+                for rival in (rival for rival in result.rivals if rival.problem == study.problem):
+                    fields[f"rival_{rival.method.partition('(')[0]}"] = getattr(rival.points[index], time)
             yield leading | result.fixed | settings | fields | dict(cell)
 
 
@@ -249,7 +259,8 @@ def long_text(result: Comparison) -> str:
     if result.over:
         return long_map(result)
     sweeps = result.sweeps
-    return "\n\n".join([summarise(sweeps), *tables.write_tables(sweeps), write_notes(sweeps, result.network)])
+    parts = [summarise(sweeps), *tables.write_tables(sweeps), write_notes(sweeps, result.network)]
+    return "\n\n".join(filter(None, [*parts, "\n".join(result.advice)]))
 
 
 def describe_each_study(result: Comparison) -> Iterator[str]:

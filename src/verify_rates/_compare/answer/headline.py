@@ -18,7 +18,8 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from verify_rates._compare.answer.races import Race, Split
-from verify_rates._compare.answer.result import Point
+from verify_rates._compare.answer.result import Point, Study
+from verify_rates._compare.answer.tuned_values import describe_settings, name_as_tuned
 from verify_rates._compare.answer.winners import TIE, fastest, is_undecided
 from verify_rates._compare.number_formats import format_number, format_range, format_ratio
 from verify_rates._support.lists import join_with_and
@@ -54,7 +55,7 @@ def write_headline(races: Sequence[Race]) -> list[str]:
             _describe_single_method(titles[0], [point.tuned for (point,) in cases], is_measured),
             *_describe_batch_gain(titles, cases),
         ]
-    answer, *others = _describe_finishes(titles, cases, is_measured)
+    answer, *others = _describe_finishes(races[0].studies, cases)
     causes = []
     if is_measured:
         has_winner = any(Finish.of(points).is_won for points in cases)
@@ -64,7 +65,17 @@ def write_headline(races: Sequence[Race]) -> list[str]:
         causes = [*_describe_split(races, titles), *_describe_batch_gain(titles, cases)]
     elif any(study.why_no_prediction for race in races for study in race.studies):
         answer = f"{answer.removesuffix('.')}, among the methods with a prediction."
+    others += _describe_settings_of_winners(races[0].studies, cases)
     return [" ".join(sentences) for sentences in ([answer], others, causes) if sentences]
+
+
+def _describe_settings_of_winners(studies: Sequence[Study], cases: Sequence[Sequence[Point]]) -> Iterator[str]:
+    """Yield the settings with which each method wins alone, or else those of the methods that share first place."""
+    won = [points for points in cases if Finish.of(points).is_won]
+    for method, study in enumerate(studies):
+        own = [points[method] for points in won or cases if method in fastest(points)]
+        if own and (settings := describe_settings(study, own)):
+            yield f"{study.title} {'wins with' if won else 'has'} {settings}."
 
 
 def _describe_gain_over_baseline(races: Sequence[Race], titles: Sequence[str]) -> str:
@@ -96,16 +107,18 @@ def _count_cases(count: int, total: int) -> str:
     return f" in {count} of {total} cases"
 
 
-def _describe_finishes(titles: Sequence[str], cases: Sequence[Sequence[Point]], is_measured: bool) -> Iterator[str]:
+def _describe_finishes(studies: Sequence[Study], cases: Sequence[Sequence[Point]]) -> Iterator[str]:
     """Yield a sentence for each winner, or else for the most frequent tie, and then count the other cases."""
+    titles, is_measured = [study.title for study in studies], studies[0].is_measured
     counts = Counter(map(Finish.of, cases))
     converged = [finish for finish, _ in counts.most_common() if finish.first]
     named = [finish for finish in converged if finish.is_won] or converged[:1]
     for index, finish in enumerate(named):
         where = f" in {counts[finish]}" if index else _count_cases(counts[finish], len(cases))
-        names = [titles[method] for method in finish.first]
+        own_cases = [points for points in cases if Finish.of(points) == finish]
+        names = [name_as_tuned(studies[method], [points[method] for points in own_cases]) for method in finish.first]
         if finish.is_won:
-            leads = [_lead(points, *finish.first) for points in cases if Finish.of(points) == finish]
+            leads = [_lead(points, *finish.first) for points in own_cases]
             margin = f", by {format_range(leads, format_ratio)} times" if all(map(math.isfinite, leads)) else ""
             yield f"{names[0]} {'is' if is_measured else 'is predicted to be'} fastest{where}{margin}."
         elif finish.is_undecided:
@@ -187,7 +200,7 @@ def _describe_largest_change(alike: Race, unlike: Race, titles: Sequence[str]) -
     with_alike, with_unlike = (
         f"up to {format_ratio(gain)} times" if gain > 1 else "not clearly" for gain in gains[title]
     )
-    return f": {title} is {with_alike} faster than {titles[0]} with alike workers, and {with_unlike} with unlike ones"
+    return f": {title} is {with_alike} faster than {titles[0]} on IID data, and {with_unlike} on non-IID data"
 
 
 def _name_methods_without_gain(races: Sequence[Race], titles: Sequence[str]) -> Iterator[str]:
@@ -217,4 +230,4 @@ def _describe_batch_gain(titles: Sequence[str], cases: Sequence[Sequence[Point]]
     ]
     largest_gain, title = max(((gain, title) for gain, title in gains if math.isfinite(gain)), default=(1.0, ""))
     if largest_gain > TIE:
-        yield f"Tuning its batch has made {title} up to {format_ratio(largest_gain)} times faster."
+        yield f"Gradient accumulation has made {title} up to {format_ratio(largest_gain)} times faster."

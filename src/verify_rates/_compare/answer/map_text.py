@@ -2,7 +2,7 @@
 
 A map is a table of the seconds to the accuracy over one or two quantities, such as the delay tau and the compression
 ratio delta.  A ``Panel`` is one such table.  ``rows`` has a row of panels for each problem.  The first panel has the
-measured seconds, and the others have the predicted and the proved ones.  In each of them, a point's ``tuned`` is the
+simulated seconds, and the others have the predicted and the proved ones.  In each of them, a point's ``tuned`` is the
 panel's own kind of seconds.
 """
 
@@ -12,7 +12,7 @@ import math
 from collections.abc import Iterator, Sequence
 from string import ascii_uppercase
 
-from verify_rates._compare.answer.caveats import list_map_caveats
+from verify_rates._compare.answer.caveats import WARNING, list_map_caveats
 from verify_rates._compare.answer.notes import write_notes
 from verify_rates._compare.answer.panels import (
     Map,
@@ -26,7 +26,8 @@ from verify_rates._compare.answer.panels import (
 from verify_rates._compare.answer.races import Race
 from verify_rates._compare.answer.short_answer import MAX_LINES, heading_of, warn_of_step_sizes
 from verify_rates._compare.answer.tables import align_columns, describe_choice
-from verify_rates._compare.answer.winners import fastest
+from verify_rates._compare.answer.tuned_values import describe_settings, tuned_values
+from verify_rates._compare.answer.winners import fastest, is_undecided
 from verify_rates._compare.number_formats import format_number, format_range, format_ratio
 from verify_rates._compare.question.grid import NETWORK, Cell
 from verify_rates._support.lists import join_with_and
@@ -48,7 +49,7 @@ def short_map(result: Map) -> str:
         remarks = [*list(findings(result, rows, problems))[:max_findings], describe_modelling(result)]
         if problems < len(rows) or max_findings or not tables:
             remarks.append("The details have the other tables, findings and warnings.")
-        closing = [wrapped(line, later="  ") for line in [*remarks, f"{Hint.WHOLE_COMPARISON}."]]
+        closing = [*(wrapped(line, later="  ") for line in remarks), *result.advice, f"{Hint.WHOLE_COMPARISON}."]
         return paragraphs(opening, tables, closing, gap=gap)
 
     def ever_shorter() -> Iterator[str]:
@@ -60,8 +61,15 @@ def short_map(result: Map) -> str:
                 yield layout(problems=1, has_tables=True, max_findings=max_findings, gap=gap)
         for gap in (True, False):
             yield layout(problems=1, has_tables=False, max_findings=None, gap=gap)
+        yield layout(problems=1, has_tables=False, max_findings=2, gap=False)
 
     return fitting(ever_shorter(), MAX_LINES)
+
+
+def tabulate_runs(result: Map) -> str:
+    """Write the headlines and the tables alone, to be read while the bounds are proved."""
+    rows = panels_of(result)
+    return paragraphs(map(wrapped, headlines(rows)), *(_lay_out_panels(result, row, is_short=True) for row in rows))
 
 
 def long_map(result: Map) -> str:
@@ -71,12 +79,14 @@ def long_map(result: Map) -> str:
         map(wrapped, [*headlines(rows), *findings(result, rows, len(rows))]),
         *(_lay_out_panels(result, row, is_short=False) for row in rows),
         *(lines for row in rows for lines in _tabulate_cells(row[0])),
+        *(_tabulate_rivals(row[0]) for row in rows),
         [write_notes([result], _describe_network(result))],
+        result.advice,
     )
 
 
 def describe_modelling(result: Map) -> str:
-    return f"The seconds are modelled: {_describe_network(result)}."
+    return f"Wall-clock time is simulated: {_describe_network(result)}."
 
 
 def _describe_network(result: Map) -> str:
@@ -90,8 +100,48 @@ def race_of(panel: Panel) -> Race:
 
 
 def headlines(rows: Sequence[Sequence[Panel]]) -> list[str]:
-    """Name the best cell of each problem, and its gain over SGD."""
-    return [_end_sentence(_describe_best_cell(row[0]), row[0], len(rows)) for row in rows]
+    """Name the best cell of each problem, and the strongest rival.  That comes first if it wins."""
+    lines = []
+    for panel, *_ in rows:
+        sentences = [_describe_best_cell(panel)]
+        index = panel.best if panel.cells_with_time else 0
+        if panel.rivals:
+            sentences.insert(0 if panel.is_beaten(index) else 1, _describe_strongest_rival(panel, index))
+        lines += [_end_sentence(sentence, panel, len(rows)) for sentence in sentences]
+    return lines
+
+
+def _describe_strongest_rival(panel: Panel, index: int) -> str:
+    """Hold the fastest rival, with its settings, against the cells on this one's network."""
+    rival = panel.strongest_rival(index)
+    point = panel.point_at(rival, index)
+    if not math.isfinite(point.tuned):
+        return f"No rival has a {panel.source} time to the target"
+    settings = describe_settings(rival, [point])
+    name = f"{rival.title} ({settings})" if settings else rival.title
+    seconds = f"{format_number(point.tuned)} s"
+    if panel.is_beaten(index):
+        network = _describe_own_network(panel.cells[index])
+        beats = "beats" if panel.source is Source.RUNS else "is predicted to beat"
+        return f"{name} {beats} every cell{f' at {network}' if network else ''}: {seconds}"
+    pair = [point, panel.points[index]]
+    if fastest(pair) == (1,):
+        outcome = f"{format_ratio(point.tuned / panel.points[index].tuned)} times as long"
+    elif fastest(pair) == (0,):
+        outcome = "less than that cell, but not clearly less than every other"
+    else:
+        outcome = "the order is undecided" if is_undecided(pair) else "a tie"
+    return f"The strongest rival, {name}, needs {seconds}: {outcome}"
+
+
+def _describe_own_network(cell: Cell) -> str:
+    """Write the latency and the bandwidth of a cell, as far as the map varies them."""
+    return describe_cell({name: value for name, value in cell.items() if name in NETWORK})
+
+
+def _cells_by_network(panel: Panel) -> dict[str, int]:
+    """Return the index of one cell on each network."""
+    return {_describe_own_network(cell): index for index, cell in enumerate(panel.cells)}
 
 
 def _end_sentence(sentence: str, panel: Panel, problems: int) -> str:
@@ -120,11 +170,19 @@ def _describe_best_cell(panel: Panel) -> str:
 
 
 def findings(result: Map, rows: Sequence[Sequence[Panel]], problems: int) -> Iterator[str]:
-    """Say what theory makes of the first so many problems, and what could change the answer."""
+    """Say what could change the answer, and what the prediction and the bound make of the first so many problems."""
+    caveats = list_map_caveats([race_of(row[0]) for row in rows], result.rivals)
+    yield from (caveat for caveat in caveats if caveat.startswith(WARNING))  # a short answer drops the last findings
     for first, *others in rows[:problems]:
         if not first.cells_with_time:
             continue
-        for sentence in [*(_compare_with_runs(panel, first) for panel in others), *_warn_of_edges(result, first)]:
+        comparisons = [_compare_with_runs(panel, first) for panel in others]
+        for sentence in [
+            *_explain_best_cell(first),
+            *_warn_of_rivals(first),
+            *comparisons,
+            *_warn_of_edges(result, first),
+        ]:
             yield _end_sentence(sentence, first, len(rows))
     studies = [study for row in rows[:problems] for study in row[0].studies]
     yield from warn_of_step_sizes([point for study in studies for point in study.points])
@@ -138,19 +196,42 @@ def findings(result: Map, rows: Sequence[Sequence[Panel]], problems: int) -> Ite
         yield f"No time is proved for {join_with_and(list(dict.fromkeys(unproved)))}."
     if not studies[0].is_measured:
         yield "The steps are predicted on a quadratic model, and only runs show whether that holds."
-    yield from list_map_caveats([race_of(row[0]) for row in rows])
+    yield from (caveat for caveat in caveats if not caveat.startswith(WARNING))
+
+
+def _explain_best_cell(panel: Panel) -> Iterator[str]:
+    """Give the other settings of the best cell, and say why it was preferred to a faster one."""
+    best, tied = panel.best, panel.tied_for_first(panel.best)
+    parts = [describe_settings(panel.leader(best), [panel.points[best]], known=panel.cells[best])]
+    if best != tied[0]:
+        parts.append(f"the least staleness and compression of {len(tied)} tied cells")
+    if any(parts):
+        yield f"The best cell has {', and '.join(filter(None, parts))}"
+
+
+def _warn_of_rivals(panel: Panel) -> Iterator[str]:
+    """Say where a rival wins on the other networks, and which rivals may be faster than they seem."""
+    networks = _cells_by_network(panel).values()
+    if panel.rivals and len(networks) > 1 and (losses := sum(map(panel.is_beaten, networks))):
+        yield f"A rival beats every cell on {losses} of {len(networks)} networks"
+    for rival in panel.rivals:
+        point = panel.point_at(rival, panel.best)
+        if math.isnan(point.tuned):
+            yield f"{rival.title} has no time: {rival.shortfall}" if rival.is_measured else rival.why_no_prediction
+        elif point.at_ends and not panel.is_beaten(panel.best):
+            yield f"The tuning of {rival.title} ended at the edge of its range, at {point.at_ends}"
 
 
 def _compare_with_runs(theory: Panel, runs: Panel) -> str:
     """Compare a panel of theory with the runs: its times, and the cell that it picks on the best cell's network."""
     both = [index for index in runs.cells_with_time if index in theory.cells_with_time]
     if not both:
-        return f"No cell has both a {theory.source} and a measured time"
+        return f"No cell has both a {theory.source} and a simulated time"
     ratios = [theory.points[index].tuned / runs.points[index].tuned for index in both]
     if theory.source is Source.MODEL:
-        sentence = f"The prediction is {format_range(ratios, '{:.2f}'.format)} times the measured time"
+        sentence = f"The prediction is {format_range(ratios, '{:.2f}'.format)} times the simulated time"
     else:
-        sentence = f"The proved bound is {format_range(ratios, format_ratio)} times the measured time"
+        sentence = f"The proved bound is {format_range(ratios, format_ratio)} times the simulated time"
     if len(both) < len(runs.cells):
         sentence += f" in the {len(both)} of {len(runs.cells)} cells that have both"
 
@@ -164,7 +245,7 @@ def _compare_with_runs(theory: Panel, runs: Panel) -> str:
         return f"{sentence}, and picks the same {'cell' if runs.marked else 'method'}"
     slowdown = method.points[chosen].tuned / runs.points[runs.best].tuned
     outcome = f"take {slowdown:.2f} times as long" if math.isfinite(slowdown) else "miss the target"
-    if fastest([method.points[chosen], runs.points[runs.best]]) == (0, 1):
+    if fastest([method.points[chosen], runs.points[runs.best]]) != (1,):
         outcome = "are not clearly slower"
     who = f"{method.title} at " if len(runs.studies) > 1 else ""
     return f"{sentence}. It prefers {who}{describe_cell(runs.cells[chosen])}, where runs {outcome}"
@@ -199,11 +280,12 @@ def _lay_out_panels(result: Map, row: Sequence[Panel], is_short: bool) -> list[s
         else:
             blocks.append(_tabulate_panel(result, panel, has_names=True))
 
-    sgd_seconds = [first.point_at(first.sgd, index).tuned for index in range(len(first.cells))]
-    legend = ["* fastest on its network, or not clearly slower"] if first.marked else []
+    legend = ["* fastest, or not clearly slower"] if first.marked else []
     legend += legend_of_methods(first.studies)
-    if all(map(math.isfinite, sgd_seconds)):
-        legend.append(f"SGD needs {format_range(sgd_seconds, format_number)} s")
+    for rival in (first.sgd, *first.rivals):
+        seconds = [first.point_at(rival, index).tuned for index in range(len(first.cells))]
+        if all(map(math.isfinite, seconds)):
+            legend.append(f"{rival.title} {format_range(seconds, format_number)} s")
     lines = [line for block in (blocks[:1] if is_short else blocks) for line in block]
     ending = [] if is_short else list(map(wrapped, describe_other_accuracies(row)))
     return [wrapped(heading_of(race_of(first))), *lines, wrapped("; ".join(legend), "  "), *ending]
@@ -237,16 +319,25 @@ def _tabulate_panel(result: Map, panel: Panel, has_names: bool) -> list[str]:
 def _tabulate_cells(panel: Panel) -> Iterator[list[str]]:
     """Yield for each method a table with one line a cell: its tuned values, those of the bound, and all times."""
     for study in panel.studies:
-        rows = [["cell", "tuned values", "the bound's values", "measured", "from", "to", "predicted", "proved"]]
+        rows = [["cell", "tuned values", "the bound's values", "simulated", "from", "to", "predicted", "proved"]]
         for cell, point in zip(panel.cells, study.points, strict=True):
-            if study.is_measured:
-                tuned = _describe_choice(cell, point.tuned_settings, point.tuned_batches, point.tuned_gamma)
-            else:
-                tuned = _describe_choice(cell, point.predicted_settings, point.predicted_batches, point.predicted_gamma)
+            tuned = _describe_choice(cell, *tuned_values(study, point))
             in_bound = _describe_choice(cell, point.settings, point.batches, point.gamma)
             seconds = (point.tuned, point.tuned_low, point.tuned_high, point.predicted, point.bound)
             rows.append([describe_cell(cell), tuned, in_bound, *map(format_number, seconds)])
         yield [f"{study.method}, {study.problem}", *align_columns(rows, left=3)]
+
+
+def _tabulate_rivals(panel: Panel) -> list[str]:
+    """Return a line for SGD and for each rival on each network."""
+    rows = [["rival", "tuned values", "simulated", "from", "to", "predicted"]]
+    for rival in (panel.sgd, *panel.rivals):
+        for network, index in _cells_by_network(panel).items():
+            point = rival.points[index]
+            name = f"{rival.title}, {network}" if network else rival.title
+            seconds = map(format_number, (point.tuned, point.tuned_low, point.tuned_high, point.predicted))
+            rows.append([name, describe_choice(*tuned_values(rival, point)), *seconds])
+    return [f"rivals, {panel.sgd.problem}", *align_columns(rows, left=2)]
 
 
 def _describe_choice(cell: Cell, settings: dict[str, float], batches: int, gamma: float) -> str:

@@ -78,14 +78,14 @@ def describe_tuning(group: Sequence[Study]) -> Iterator[str]:
     if not tunings:
         return
     batches = max((tuning.batches for tuning in tunings), key=len)
-    tuned = ["the step size"]
+    tuned = ["the learning rate"]
     if len(batches) > 1:
-        tuned.append("the number B of batches in a gradient")
+        tuned.append("the gradient accumulation steps B")
     tuned += [f"{name} of {study.title}" for study in group if study.tuning for name in study.tuning.settings]
     schedule = "a constant step" if tunings[0].schedule == "constant" else "a warm-up and a linear decay"
     untuned = [f"the schedule ({schedule})"]
     if len(batches) == 1:
-        untuned.append(f"the number of batches in a gradient ({batches[0]})")
+        untuned.append(f"the gradient accumulation ({batches[0]})")
     if any(study.defaults for study in group):
         untuned.append("the defaults below")
     chooser = "tuning" if group[0].is_measured else "the prediction"

@@ -2,7 +2,7 @@
 
 A map is a table of the seconds to the accuracy over one or two quantities.  A ``Cell`` gives each of them a value, as
 ``tau = 2, delta = 0.1``.  A ``Study`` is one method on one problem, with a ``Point`` for each cell.  That has the
-measured seconds (``tuned``) with their interval, those ``predicted`` on a quadratic model, and the proved ``bound``.
+simulated seconds (``tuned``) with their interval, those ``predicted`` on a quadratic model, and the proved ``bound``.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from typing import Protocol
 
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
-from verify_rates._compare.answer.winners import fastest
+from verify_rates._compare.answer.winners import fastest, tied
 from verify_rates._compare.number_formats import format_number, format_quantity
 from verify_rates._compare.question.grid import NETWORK, Cell, list_cells
 
@@ -34,13 +34,20 @@ class Map(Sweep, Protocol):
         """SGD's study on each problem."""
 
     @property
+    def rivals(self) -> Sequence[Study]:
+        """The simple rivals on all problems."""
+
+    @property
+    def advice(self) -> Sequence[str]: ...
+
+    @property
     def network(self) -> str: ...
 
 
 class Source(StrEnum):
     """Where a panel's seconds come from."""
 
-    RUNS = "measured"
+    RUNS = "simulated"
     MODEL = "predicted"
     BOUND = "proved"
 
@@ -53,9 +60,10 @@ class Panel:
     cells: Sequence[Cell]
     studies: Sequence[Study]
     sgd: Study
+    rivals: Sequence[Study] = ()
 
     def point_at(self, study: Study, index: int) -> Point:
-        """Return the point with this source's seconds as its measured ones, so that one rule of ties serves all."""
+        """Return the point with this source's seconds as its simulated ones, so that one rule of ties serves all."""
         point = study.points[index]
         if self.source is Source.RUNS:
             return point
@@ -63,13 +71,26 @@ class Panel:
         return replace(point, tuned=seconds, tuned_low=seconds, tuned_high=seconds)
 
     def leader(self, index: int) -> Study:
-        """Return the fastest method.  One whose time is unknown comes before one that never arrives."""
+        """Return the fastest of the mapped methods."""
+        return self._fastest_of(self.studies, index)
+
+    def strongest_rival(self, index: int) -> Study:
+        """Return the fastest rival on this cell's network; SGD if none is faster than that."""
+        return self._fastest_of([self.sgd, *self.rivals], index)
+
+    def is_beaten(self, index: int) -> bool:
+        """Return whether a rival is clearly faster than every cell on this one's network."""
+        cells = [self.points[other] for other in self.on_same_network(index)]
+        return fastest([self.point_at(self.strongest_rival(index), index), *cells]) == (0,)
+
+    def _fastest_of(self, studies: Sequence[Study], index: int) -> Study:
+        """Return the fastest.  One whose time is unknown comes before one that never reaches the target."""
 
         def rank(study: Study) -> tuple[bool, bool, float]:
             seconds = self.point_at(study, index).tuned
             return math.isinf(seconds), math.isnan(seconds), seconds
 
-        return min(self.studies, key=rank)
+        return min(studies, key=rank)
 
     @cached_property
     def points(self) -> list[Point]:
@@ -90,29 +111,46 @@ class Panel:
         """Return SGD's seconds on the cell's network over the cell's own."""
         return self.point_at(self.sgd, index).tuned / self.points[index].tuned
 
-    def rivals(self, index: int) -> list[int]:
+    def on_same_network(self, index: int) -> list[int]:
         """List the cells with a time on this one's network.  Nobody chooses the network, so no others compete."""
         own = [self.cells[index].get(name) for name in NETWORK]
         return [other for other in self.cells_with_time if [self.cells[other].get(name) for name in NETWORK] == own]
 
+    def tied_for_first(self, index: int) -> list[int]:
+        """List the fastest cell on this one's network, and after it those that tie with it."""
+        cells = sorted(self.on_same_network(index), key=lambda other: self.points[other].tuned)
+        return [cells[place] for place in tied([self.points[other] for other in cells])]
+
     def best_on_same_network(self, index: int) -> int | None:
-        """Return the fastest cell on this one's network."""
-        return min(self.rivals(index), key=lambda other: self.points[other].tuned, default=None)
+        """Return the cell to recommend on this one's network: among the tied ones, that nearest to plain SGD.
+
+        Long delays and strong compression lose most if the network or the task is not quite as assumed.
+        """
+        return min(self.tied_for_first(index), key=lambda other: _distance_from_sgd(self.cells[other]), default=None)
 
     @cached_property
     def best(self) -> int:
-        """The cell with the largest gain over SGD, or else the fastest.  Some cell must have a time."""
+        """The cell to recommend, on the network with the largest gain over SGD.  Some cell must have a time."""
         if with_gain := [index for index in self.cells_with_time if math.isfinite(self.gain(index))]:
-            return max(with_gain, key=self.gain)
-        return min(self.cells_with_time, key=lambda index: self.points[index].tuned)
+            leading = max(with_gain, key=self.gain)
+        else:
+            leading = min(self.cells_with_time, key=lambda index: self.points[index].tuned)
+        best = self.best_on_same_network(leading)
+        assert best is not None
+        return best
 
     @cached_property
     def marked(self) -> set[int]:
         """The fastest cell of each network that has several, and those that are not clearly slower."""
         if self.cells[0].keys() <= set(NETWORK):  # each cell has its own network, and so no rival
             return set()
-        groups = {tuple(self.rivals(index)) for index in self.cells_with_time}
+        groups = {tuple(self.on_same_network(index)) for index in self.cells_with_time}
         return {group[first] for group in groups for first in fastest([self.points[index] for index in group])}
+
+
+def _distance_from_sgd(cell: Cell) -> float:
+    """Return a product in which twice the delay, twice the local steps and half the entries count alike."""
+    return (1 + cell.get("tau", 0)) * cell.get("H", 1) / cell.get("delta", 1)
 
 
 def panels_of(result: Map) -> list[list[Panel]]:
@@ -120,7 +158,8 @@ def panels_of(result: Map) -> list[list[Panel]]:
     rows = []
     for studies, sgd in zip(group_by_problem(result.studies), result.baselines, strict=True):
         sources = list(Source) if sgd.is_measured else [Source.MODEL]
-        first, *others = (Panel(source, list_cells(result.over), studies, sgd) for source in sources)
+        rivals = [rival for rival in result.rivals if rival.problem == sgd.problem]
+        first, *others = (Panel(source, list_cells(result.over), studies, sgd, rivals) for source in sources)
         rows.append([first, *(panel for panel in others if panel.cells_with_time)])
     return rows
 

@@ -26,7 +26,7 @@ class Split(StrEnum):
     BY_LABEL = "given to the workers by label"
 
 
-WORKERS = {Split.AT_RANDOM: "alike workers", Split.BY_LABEL: "unlike workers"}
+WORKERS = {Split.AT_RANDOM: "IID data", Split.BY_LABEL: "non-IID data"}
 
 
 @dataclass(frozen=True)
@@ -56,7 +56,7 @@ class Race:
 
     @property
     def workers(self) -> str:
-        """The words "alike workers" or "unlike workers" if only the split tells it from another race; else empty."""
+        """The words "IID data" or "non-IID data" if only the split tells it from another race; else empty."""
         return WORKERS[self.split] if self.split and self.problem != self.studies[0].problem else ""
 
     @property

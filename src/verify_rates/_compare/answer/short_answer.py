@@ -31,12 +31,12 @@ MAX_COLUMNS = 12  # of times
 NETWORK_ROWS = {"latency": "latency", "bandwidth": "bandwidth, Gbit/s", "delta": "delta"}
 
 
-def short_answer(sweeps: Sequence[Sweep], network: str) -> str:
+def short_answer(sweeps: Sequence[Sweep], network: str, advice: Sequence[str]) -> str:
     """Write the answer for one screen.  If it is too long, it gives up blank lines, problems, and the last caveats."""
     races = make_races(sweeps)
     opening = _write_opening(sweeps[0].studies, races)
     warnings = [*list_caveats(sweeps, races), *explain_open_verdict(sweeps[0].studies)]
-    closing = _write_closing(sweeps[0].studies, races, network)
+    closing = [*_write_closing(sweeps[0].studies, races, network), *advice, f"{Hint.WHOLE_COMPARISON}."]
     answer = ""
     for problems, shown_warnings, separator in _ever_shorter(len(races), len(warnings)):
         parts = [opening, _tabulate(races, problems), [*_write_warnings(warnings, shown_warnings), *closing]]
@@ -84,8 +84,7 @@ def explain_open_verdict(studies: Sequence[Study]) -> Iterator[str]:
 def _write_closing(studies: Sequence[Study], races: Sequence[Race], network: str) -> list[str]:
     lines = [
         " ".join(describe_theory(studies, races)),
-        f"The seconds are modelled: {network}.",
-        f"{Hint.WHOLE_COMPARISON}.",
+        f"Wall-clock time is simulated: {network}.",
     ]
     return [wrapped(line, later="  ") for line in lines if line]
 
@@ -110,7 +109,7 @@ def warn_of_step_sizes(points: Sequence[Point]) -> Iterator[str]:
     longest = max(filter(math.isfinite, ratios), default=1.0)
     if longest > TIE:
         times = format_ratio(longest)
-        yield f"The bounds are not about the tuned runs, whose step sizes are up to {times} times theirs."
+        yield f"The bounds are not about the tuned runs, whose learning rates are up to {times} times theirs."
 
 
 # --- the table --------------------------------------------------------------------------------------------------------
@@ -149,7 +148,7 @@ def _tabulate(races: Sequence[Race], shown: int) -> list[str]:
 
 
 def heading_of(race: Race) -> str:
-    seconds = "seconds" if race.studies[0].is_measured else "predicted seconds"
+    seconds = "simulated seconds" if race.studies[0].is_measured else "predicted seconds"
     return f"{race.name}: {seconds} until {race.studies[0].accuracy}"
 
 
@@ -185,7 +184,7 @@ def rows_of_times(race: Race, indices: Sequence[int]) -> Iterator[list[str]]:
 def _rows_of_one_method(study: Study, points: Sequence[Point]) -> Iterator[list[str]]:
     """Yield the seconds of a single method, their interval, and its tuned settings."""
     has_interval = any(point.tuned_low < point.tuned_high for point in points)
-    label = f"{_label(study)}, measured" if has_interval else _label(study)
+    label = f"{_label(study)}, simulated" if has_interval else _label(study)
     yield [label, *(f"{format_number(point.tuned)} " for point in points)]
     if has_interval:
         yield ["  95 % interval from", *(f"{format_number(point.tuned_low)} " for point in points)]

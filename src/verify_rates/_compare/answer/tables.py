@@ -69,7 +69,7 @@ def rows_of_study(study: Study, points: Sequence[Point], arrivals: Sequence[Arri
 
 def _measured_rows(study: Study, points: Sequence[Point], arrivals: Sequence[Arrived]) -> dict[str, list[str]]:
     """Return the measured seconds, their interval, and what tuning has chosen."""
-    rows = {"measured": [f"{format_number(point.tuned)} " for point in points]}
+    rows = {"simulated": [f"{format_number(point.tuned)} " for point in points]}
     if any(point.tuned_low < point.tuned_high for point in points):
         rows["  from"] = [f"{format_number(point.tuned_low)} " for point in points]
         rows["  to"] = [f"{format_number(point.tuned_high)} " for point in points]

@@ -50,7 +50,7 @@ def problem_class(study: Study) -> str:
 
 
 def source_of_steps(study: Study) -> str:
-    return "measured" if study.is_measured else "predicted without runs"
+    return "counted in runs" if study.is_measured else "predicted without runs"
 
 
 def group_by_problem(studies: Sequence[Study]) -> list[list[Study]]:
@@ -77,7 +77,7 @@ def describe_ranges(sweeps: Sequence[Sweep], keys: Sequence[Sequence[Key]]) -> d
         for key, stretch in itertools.groupby(zip(row, sweep.values, strict=True), key=lambda pair: pair[0]):
             values = [format_quantity(sweep.axis, value) for _, value in stretch]
             span = values[0] if len(values) == 1 else f"{values[0]} to {values[-1]}"
-            axis = "share" if sweep.axis == "delta" else sweep.axis
+            axis = "compression ratio" if sweep.axis == "delta" else sweep.axis
             spans.setdefault(key, {}).setdefault(axis, []).append(span)
     if len(spans) == 1 and len(sweeps[0].values) > 1:
         return dict.fromkeys(spans, "on every network")

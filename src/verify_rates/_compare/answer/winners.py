@@ -162,7 +162,7 @@ def warn_of_early_cuts(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]
     for studies in zip(*groups, strict=True):
         rows = [list(_mark_early_cuts(study, group)) for study, group in zip(studies, groups, strict=True)]
         if where := describe_ranges(sweeps, rows).get(True):
-            yield f"But {studies[0].title} may be faster {where}: its runs were given up before any other had arrived."
+            yield f"But {studies[0].title} may be faster {where}: its runs were given up before any other reached the target."
 
 
 def _mark_early_cuts(study: Study, group: Sequence[Study]) -> Iterator[bool]:
@@ -179,7 +179,7 @@ def _mark_early_cuts(study: Study, group: Sequence[Study]) -> Iterator[bool]:
 def _describe_unused_ideas(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
     """Yield a sentence wherever tuning has turned a method's idea off.
 
-    A point's ``unpaid`` has the clause, such as "local steps do not pay: the best H is 1".
+    A point's ``unpaid`` has the clause, such as "local steps do not help: the best H is 1".
     """
     for studies in zip(*groups, strict=True):
         rows = [[point.unpaid for point in study.points] for study in studies]
@@ -214,7 +214,7 @@ def _log_error_of_prediction(point: Point) -> float:
 def count_good_predictions(runs: Sequence[Point]) -> str:
     """Return the start of a sentence that says how many of these runs were predicted well."""
     close = sum(not run.is_mispredicted for run in runs)
-    return f"Theory predicts {close} of {counted(len(runs), 'distinct run')} within a factor of {CLOSE}"
+    return f"The quadratic model predicts {close} of {counted(len(runs), 'distinct run')} within a factor of {CLOSE}"
 
 
 def _describe_predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
@@ -224,7 +224,7 @@ def _describe_predictions(networks: Sequence[Sequence[Point]]) -> Iterator[str]:
         return
     sentence = count_good_predictions(runs)
     if 0 < (median := statistics.median(run.prediction_ratio for run in runs)) < math.inf:
-        sentence += f"; the median of predicted over measured is {median:.2f}"
+        sentence += f"; the median of predicted over simulated is {median:.2f}"
     yield f"{sentence}."
     if any(run.is_mispredicted for run in runs):
         yield "A ! in the table marks each miss. One run can be the best on several networks, and have several marks."

@@ -345,11 +345,9 @@ def _require_tunable(method: Method) -> None:
     It takes them for the step size, the fraction of the entries that is sent, the local steps and the delay.
     """
     if "gamma" not in method.hyper._fields:
-        raise UsageError(f"compare tunes the step size gamma, and {method.name} has none.")
+        raise UsageError(f"compare tunes the learning rate gamma, and {method.name} has none.")
     if "delta" in method.hyper._fields:
-        raise UsageError(
-            f"delta is both the compressor's share and a parameter of {method.name}; rename the parameter."
-        )
+        raise UsageError(f"delta is both the compression ratio and a parameter of {method.name}; rename the parameter.")
     for name in ("H", "tau"):
         if get_type_hints(method.hyper).get(name, int) is not int:
             raise UsageError(

@@ -99,7 +99,6 @@ def read_batch_counts(accumulate: object) -> tuple[int, ...]:
     are_valid = all(1 <= count <= BATCH_COUNTS[-1] and count % 1 == 0 for count in counts)
     if len(counts) > len(BATCH_COUNTS) or not are_valid:
         raise UsageError(
-            f"accumulate takes up to {len(BATCH_COUNTS)} whole numbers of batches from 1 to {BATCH_COUNTS[-1]}, "
-            f"not {accumulate!r:.60}."
+            f"accumulate takes up to {len(BATCH_COUNTS)} integers from 1 to {BATCH_COUNTS[-1]}, not {accumulate!r:.60}."
         )
     return tuple(sorted(map(int, counts)))

@@ -50,7 +50,7 @@ def read_tasks(
     is measured by its loss, unless a target or a claim asks for another error.
     """
     if target is not None and not 0 < as_number(target, "target") < 1:
-        raise UsageError(f"target is a share of the first error, above 0 and below 1, not {target!r}.")
+        raise UsageError(f"target is a fraction of the first error, above 0 and below 1, not {target!r}.")
 
     convexities = {is_convex(claim) for claim in claimed} or {True, False}
     chosen = [_build_problem(spec, data, workers, weights) for spec in as_list(given)]

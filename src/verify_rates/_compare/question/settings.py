@@ -119,26 +119,26 @@ def local_steps_setting(name: str, values: Iterable[float] | None = None) -> Set
     counts = tuple(sorted(values or POWERS_OF_TWO))
     jumps = counts if values else ()
     return Setting(
-        name, counts, _larger_needs_more, name, limits=(1,), jumps=jumps, off=1, when_off="local steps do not pay"
+        name, counts, _larger_needs_more, name, limits=(1,), jumps=jumps, off=1, when_off="local steps do not help"
     )
 
 
 def delay_setting(name: str, values: Iterable[float] | None = None) -> Setting:
     """Declare the delay, in rounds."""
     counts = tuple(sorted(values or (0, *POWERS_OF_TWO)))
-    return Setting(name, counts, _larger_needs_more, name, limits=(0,), off=0, when_off="a delay does not pay")
+    return Setting(name, counts, _larger_needs_more, name, limits=(0,), off=0, when_off="a delay does not help")
 
 
 def delta_setting(values: Iterable[float]) -> Setting:
     """Declare the compression ratio delta."""
     deltas = tuple(sorted(values, reverse=True))
-    return Setting(DELTA, deltas, _smaller_needs_more, DELTA, limits=(1,), off=1, when_off="compression does not pay")
+    return Setting(DELTA, deltas, _smaller_needs_more, DELTA, limits=(1,), off=1, when_off="compression does not help")
 
 
 def buffer_setting(n: int, values: Iterable[float] = ()) -> Setting:
     """Declare the buffer size of n asynchronous workers.  A round that waits for all of them is synchronous."""
     counts = tuple(sorted(set(values) or {n, *(count for count in POWERS_OF_TWO if count < n)}, reverse=True))
-    when_off = "asynchrony does not pay"
+    when_off = "asynchrony does not help"
     return Setting(BUFFER, counts, _smaller_needs_more, BUFFER, limits=(1, n), jumps=counts, off=n, when_off=when_off)
 
 

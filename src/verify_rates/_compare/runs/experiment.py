@@ -151,7 +151,9 @@ class Experiment:
         if not self.entry.is_asynchronous:
             return self.costs_with(self.complete)
         if self.messages and self.messages.is_counted:
-            raise Unsupported(f"an asynchronous race with {self.messages.description}: its messages vary in length")
+            raise Unsupported(
+                f"an asynchronous comparison with {self.messages.description}: its messages vary in length"
+            )
         compute_times = of_each_worker(self.plan.random_times or self.plan.network["compute"], self.task.problem.n)
         return AsynchronousCosts(
             self.method_as_run,

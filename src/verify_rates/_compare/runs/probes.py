@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, replace
 from types import ModuleType
-from typing import cast
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -41,6 +41,14 @@ LAGS = (4, 6)
 ROUNDING = 1e-9
 
 
+class _Reference(NamedTuple):
+    """A simple method, whose learning rate is ``scale`` times that of the probed one."""
+
+    name: str
+    settings: Settings
+    scale: float = 1.0
+
+
 @dataclass
 class _Impulse:
     """A problem whose gradient is 1 at the start, and 0 everywhere else."""
@@ -63,7 +71,7 @@ def has_momentum(experiment: Experiment, choice: Choice) -> bool:
         setting.name: experiment.mildest[setting.name] for setting in experiment.entry.settings if setting.when_off
     }
     settings = _probe_settings(experiment, choice | shortest | _full_buffer(experiment))
-    task = Task(cast(Oracle, _Impulse(experiment.task.problem.n)), convex=False, target=1.0)
+    task = _impulse_task(experiment)
     try:
         early, late = (runner.displacement(task, settings, GAMMA, lags * runner.lag(settings)).mean() for lags in LAGS)
     except (Unsupported, UsageError, AttributeError):  # the step asks for more than gradients
@@ -73,6 +81,38 @@ def has_momentum(experiment: Experiment, choice: Choice) -> bool:
 
 def is_plain_sgd(experiment: Experiment, choice: Choice) -> bool:
     """Return whether it takes the steps of SGD at this choice, at all times and with the same noise."""
+    return _takes_steps_of(_Reference(SGD, {}), experiment, choice)
+
+
+def name_simpler_method(experiment: Experiment, choice: Choice) -> str:
+    """Return "plain SGD" or "synchronous SGD with momentum" if it takes their steps at this choice; else nothing."""
+    if is_plain_sgd(experiment, choice):
+        return "plain SGD"
+    if experiment.runner.lag(settings := _probe_settings(experiment, choice)) > 1:
+        return ""
+    runner, task = _uncompressed_runner(experiment), _impulse_task(experiment)
+    try:
+        positions = [runner.displacement(task, settings, GAMMA, steps).mean() for steps in (1, 2, 3)]
+    except (Unsupported, UsageError, AttributeError):  # the step asks for more than gradients
+        return ""
+    first, second, third = -np.diff([0, *positions]) / GAMMA
+    if not 0 < third < second < first:
+        return ""
+    # After a single gradient the moves shrink by beta.  Nesterov's first move is 1 + beta times the learning rate.
+    beta = float(third / second)
+    for nesterov in (0, 1):
+        scale = float(first / (1 + nesterov * beta))
+        if _takes_steps_of(_Reference("sgd_momentum", {"beta": beta, "nesterov": nesterov}, scale), experiment, choice):
+            return "synchronous SGD with momentum"
+    return ""
+
+
+def _impulse_task(experiment: Experiment) -> Task:
+    return Task(cast(Oracle, _Impulse(experiment.task.problem.n)), convex=False, target=1.0)
+
+
+def _takes_steps_of(reference: _Reference, experiment: Experiment, choice: Choice) -> bool:
+    """Return whether it takes the steps of a synchronous, uncompressed method at this choice."""
     compresses = experiment.messages and not (experiment.messages.is_sparse and choice[DELTA] == 1)
     settings = _probe_settings(experiment, choice)
     # The lag counts the steps until a gradient has reached every worker.
@@ -86,7 +126,7 @@ def is_plain_sgd(experiment: Experiment, choice: Choice) -> bool:
     steps = STEPS + max(clock.turns, default=0) + 2 * clock.period
     if clock.drifts or steps > FEW_STEPS or experiment.entry.tosses_coins:
         return False
-    return all(_moves_like_sgd(experiment, settings, steps, L) for L in EXTREME_LS)
+    return all(_moves_like(reference, experiment, settings, steps, L) for L in EXTREME_LS)
 
 
 def _probe_settings(experiment: Experiment, choice: Choice) -> Settings:
@@ -99,15 +139,15 @@ def _full_buffer(experiment: Experiment) -> Settings:
     return {BUFFER: experiment.task.problem.n} if experiment.entry.is_asynchronous else {}
 
 
-def _moves_like_sgd(experiment: Experiment, settings: Settings, steps: int, L: float) -> bool:
-    """Return whether the method and SGD end at the same point on a quadratic with this L."""
+def _moves_like(reference: _Reference, experiment: Experiment, settings: Settings, steps: int, L: float) -> bool:
+    """Return whether the method and the reference end at the same point on a quadratic with this L."""
     n = experiment.task.problem.n
     zeta2 = L**2 if n > 1 else 0.0
     sigma2 = L**2 if is_noisy(experiment.task.problem) else 0.0
     problem = get_problem("quadratic", n=n, d=DIMENSION, L=L, mu=MU_OVER_L * L, zeta2_star=zeta2, sigma2=sigma2)
     task = Task(problem, convex=True, target=1.0)
-    sgd = Runner(get_method(SGD), "distance", "last", seed=experiment.plan.seed)
-    expected = sgd.displacement(task, {}, GAMMA / L, steps, away=FAR_AWAY)
+    runner = Runner(get_method(reference.name), "distance", "last", seed=experiment.plan.seed)
+    expected = runner.displacement(task, reference.settings, reference.scale * GAMMA / L, steps, away=FAR_AWAY)
     try:
         actual = _uncompressed_runner(experiment).displacement(task, settings, GAMMA / L, steps, away=FAR_AWAY)
     except (Unsupported, UsageError):

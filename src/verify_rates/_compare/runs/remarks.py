@@ -60,7 +60,7 @@ def _describe_messages(experiment: Experiment) -> Iterator[str]:
         sent = format_range(list(deltas), _format_percent)
         yield (
             f"The messages of {name} vary in length, and its runs have sent {sent} of the entries; "
-            "its step size is tuned for the fewest steps, and its worst case sends whole vectors"
+            "its learning rate is tuned for the fewest steps, and its worst case sends whole vectors"
         )
     if experiment.costs.pieces != 1:
         yield f"The compressor of {name} is timed on pieces of {d} entries, so it saves the same share as in the runs"
@@ -118,9 +118,9 @@ def explain_shortfall(experiment: Experiment, tuned: Tuned) -> str:
     return {
         Ending.REACHED: "",
         Ending.CUT: f"the runs were cut at {tuned.horizon:,.0f} steps, with the {quantity} at {value}",
-        Ending.STALLS: f"the {quantity} stays at {value} for {tuned.horizon:,.0f} steps, at the best step size",
-        Ending.FLOOR: f"the {quantity} stays at {value}; other step sizes and longer runs do not lower it",
-        Ending.DIVERGES: f"the runs diverge at every step size down to {tuned.gamma:.1g}",
+        Ending.STALLS: f"the {quantity} stays at {value} for {tuned.horizon:,.0f} steps, at the best learning rate",
+        Ending.FLOOR: f"the {quantity} stays at {value}; other learning rates and longer runs do not lower it",
+        Ending.DIVERGES: f"the runs diverge at every learning rate down to {tuned.gamma:.1g}",
     }[tuned.ending]
 
 

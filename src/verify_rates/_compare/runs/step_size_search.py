@@ -49,7 +49,7 @@ class Ending(StrEnum):
     REACHED = "reached"
     CUT = "cut"  # the run has used up its steps
     STALLS = "stalls"  # longer runs have not helped, but the error may still fall much later
-    FLOOR = "floor"  # neither other step sizes nor longer runs lower the error
+    FLOOR = "floor"  # neither other learning rates nor longer runs lower the error
     DIVERGES = "diverges"
 
 

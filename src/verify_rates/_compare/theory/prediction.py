@@ -35,6 +35,7 @@ MAX_MODELS = 2  # that a process remembers; a comparison has two tasks by defaul
 MAX_MISFIT = 20  # the factor between the norms of the first gradient on the problem and on its model
 MAX_UNLIKE = 2  # a worker's largest curvature over that of the mean function; it limits only long local steps
 LONG_STEP = 0.25  # the step size times that worker's curvature
+PLATEAU = "the start lies on a plateau that the quadratic model lacks"
 
 _models: dict[str, QuadraticModel] = {}
 
@@ -84,7 +85,7 @@ class Predictor:
         if has_weights(experiment.task.problem):
             return "The prediction needs equal workers, and these have weights"
         if experiment.plan.schedule != CONSTANT:
-            return "A step size with a schedule has no prediction"
+            return "A learning rate with a schedule has no prediction"
         # The choice nearest to plain SGD shows whether the model can follow the method's step at all.
         found = self._solve_model(experiment.mildest, near=None)
         if not isinstance(found, str):
@@ -137,6 +138,16 @@ class Predictor:
         reason = next(self._find_misfits(chosen), "")
         return f"{self._experiment.entry.title} has no prediction without runs, since {reason}" if reason else ""
 
+    def explain_misses(self, mispredicted: Sequence[Choice]) -> list[str]:
+        """Return a sentence on why the runs of these choices contradict the prediction, if a cause is known."""
+        if not mispredicted:
+            return []
+        gradient_ratio, *_ = self._model_facts
+        cause = next(self._find_misfits(mispredicted), PLATEAU if gradient_ratio > MAX_MISFIT else "")
+        # Only a map has the predicted times in its short answer, which is where warnings go.
+        opening = "Warning: the" if self._experiment.plan.is_map else "The"
+        return [f"{opening} prediction is unreliable here, since {cause}"] if cause else []
+
     def _find_misfits(self, chosen: Sequence[Choice]) -> Iterator[str]:
         """Yield the known signs that the model does not describe the runs of these choices."""
         experiment, task = self._experiment, self._experiment.task
@@ -173,7 +184,7 @@ class Predictor:
         name = self._experiment.entry.title
         gradient_ratio, *_ = self._model_facts
         if gradient_ratio > MAX_MISFIT:
-            yield "Warning: the start lies on a plateau that the quadratic model lacks, so runs may be much slower"
+            yield f"Warning: {PLATEAU}, so runs may be much slower"
         if any(map(self._is_roughly_modelled, chosen)):
             yield f"Warning: the compressor of {name} is biased and only roughly modelled, so runs may be much slower"
         if any(self.steps[choice] <= FEW_ROUNDS * self._steps_per_round(choice) for choice in chosen):

@@ -117,7 +117,7 @@ def _in_seconds(subject: str, study: Study) -> Iterator[str]:
         yield f"{subject} promises no time that could be held against a run."
         return
     factor = format_range(ratios, rough)
-    yield f"{subject} is {factor} times the measured time, at the constants of the problem ({study.problem})."
+    yield f"{subject} is {factor} times the simulated time, at the constants of the problem ({study.problem})."
     yield from _on_the_measure(study)
     yield from _on_hard(study)
     if (hard := on_hard_functions(study)) and (slack := _ratios(bounds, hard.seconds)):
@@ -155,7 +155,7 @@ def _on_hard(study: Study) -> Iterator[str]:
         where = f"On hard functions with the problem's constants{adversary}, and at the best step size for them"
     else:
         where = "On a hard function with the problem's constants, and at the bound's step size"
-    yield f"{where}, the method needs {factor} times the measured time."
+    yield f"{where}, the method needs {factor} times the simulated time."
 
 
 def _ratios(seconds: Sequence[float], others: Sequence[float]) -> list[float]:

@@ -78,7 +78,7 @@ def _race(raced: Raced, looks: Mapping[str, Look], axes: Axes) -> None:
     if not all(time.arrives for time in drawn):
         axes.plot([], [], "x", color="grey", label="target not reached")
     axes.set_xticks(range(len(labels)), labels)
-    axes.set(xlabel=varied.label or varied.name, ylabel="seconds to the target", title=f"On {race.task}")
+    axes.set(xlabel=varied.label or varied.name, ylabel="simulated time to target (s)", title=f"On {race.task}")
 
 
 def _best_batch(axes: Axes, gain: Gain, place: int, looks: Mapping[str, Look]) -> None:
@@ -138,7 +138,7 @@ def _bounds(group: Sequence[Contender], experiment: Experiment, stored: Stored, 
         axes.plot(places, hard.seconds, color=COLOURS[1], marker=MARKERS[1], markersize=4, label=hard.label)
     _runs(axes, places, study.points, (COLOURS[0], MARKERS[0]), "on the data, tuned")
     axes.set_xticks(places, [format_quantity(result.axis, value) for value in result.values])
-    axes.set(xlabel=result.axis, ylabel="seconds to the target", title=f"The worst case of {group[0].title}")
+    axes.set(xlabel=result.axis, ylabel="simulated time to target (s)", title=f"The worst case of {group[0].title}")
 
 
 def _finish(axes: Axes) -> None:

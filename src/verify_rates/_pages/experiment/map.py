@@ -31,15 +31,15 @@ def about_the_map(slug: str, question: Map) -> str:
     sentences = map_text.headlines(rows)
     for place in _cells_of_rule(result, question):
         seconds = runs.points[place].tuned
-        ratio = seconds / min(runs.points[rival].tuned for rival in runs.rivals(place))
+        ratio = seconds / min(runs.points[rival].tuned for rival in runs.on_same_network(place))
         sentences.append(
             f"The star marks the paper's rule, {describe_cell(runs.cells[place])}. "
-            f"It needs {format_number(seconds)} s, which is {ratio:.2f} times the best cell."
+            f"It needs {format_number(seconds)} s, which is {ratio:.2f} times the fastest cell."
         )
     parts = [
         f"## {question.heading}",
         prose(" ".join([question.setting, *sentences])),
-        f"![{slug}: measured, predicted and proved times in each cell]({map_name(slug)})",
+        f"![{slug}: simulated, predicted and proved times in each cell]({map_name(slug)})",
         prose(" ".join(map_text.findings(result, rows, len(rows)))),
         folded("The call behind the map", f"```text\n{command(question.asked)}\n```"),
     ]

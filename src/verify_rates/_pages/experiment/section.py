@@ -19,13 +19,13 @@ from verify_rates.theory._experiment import Experiment, Race
 
 GAIN = (
     "A gain is the rival's time divided by that of the paper's method, with its interval over fresh seeds. "
-    "The steps are measured, and their seconds are modelled, as [the overview](../papers.md#how-to-read-a-gain) "
+    "The wall-clock times are simulated, as [the overview](../papers.md#how-to-read-a-gain) "
     "explains. "
     "These tasks are small, so a missing gain refutes no paper."
 )
 COLUMNS = (
     "The seconds have their 95 % interval in brackets. The prediction comes from a quadratic model of the problem. "
-    "B is the number of batches in a gradient, and δ the share of the entries in a message."
+    "B is the gradient accumulation, and δ the compression ratio."
 )
 NO_HINDSIGHT = "No setting was changed after a look at these results."
 

@@ -15,29 +15,37 @@ from matplotlib.patches import Patch, Rectangle
 from verify_rates._compare.answer import map_text
 from verify_rates._compare.answer.panels import Map, Panel, Source, format_tick, panels_of
 from verify_rates._compare.answer.races import Split
-from verify_rates._compare.number_formats import YEAR, format_number
+from verify_rates._compare.number_formats import YEAR, format_number, format_range
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.compare_seconds import COLOURS, LETTERS_AN_INCH, TITLE_LETTERS_AN_INCH, problem_in_words
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import found
 
-TITLES = {Source.RUNS: "Tuned runs", Source.MODEL: "Predicted without a run", Source.BOUND: "Proved for the worst case"}
-AXES = {"tau": r"delay $\tau$", "delta": r"share of the entries sent, $\delta$", "H": "local steps $H$"}
+TITLES = {
+    Source.RUNS: "Simulated from tuned runs",
+    Source.MODEL: "Predicted by a quadratic model",
+    Source.BOUND: "Proved for the worst case",
+}
+AXES = {"tau": r"delay (staleness) $\tau$", "delta": r"compression ratio $\delta = k/d$", "H": "local steps $H$"}
 UNITS = {"seconds": 1.0, "hours": 3600.0, "days": 86400.0, "years": YEAR}
 LONGEST_NUMBER = 1e5  # a longer one would not fit into its cell
 LEAST_RANGE = 2  # of the colours, so that ties look alike
 CELL_HEIGHT, PANEL_MARGIN, LINE_HEIGHT = 0.19, 0.6, 0.17  # inches
 LINES_AROUND = 6  # the height of a panel's title, ticks and label, in lines
 POINTS_AN_INCH = 19  # the size of a number that fits a cell, by the cell's width
+RIVAL_GAP = 0.3  # cells, between the map and the rows of its rivals
+SHORT_TITLES = {"SGD with momentum": "Momentum"}
 TINT = 0.4  # of a winner's colour
 
 
 def map_figure(result: Map, width: float, only: str | None) -> Figure:
     """Draw a row of panels for each problem, or ``only`` the panel of that source."""
     rows = panels_of(result)
-    headlines = _headlines(rows)
+    # The headlines of several problems would take many lines, and the panels show the same.
+    headlines = map_text.headlines(rows) if len(rows) == 1 else []
     if only is not None:
+        only = Source.RUNS if only == "measured" else only  # its name in 1.3.0
         only = found(only, list(dict.fromkeys(str(panel.source) for row in rows for panel in row)), "panel")
         rows = [[panel] for row in rows for panel in row if panel.source == only]
         headlines = []
@@ -51,7 +59,8 @@ def map_figure(result: Map, width: float, only: str | None) -> Figure:
     note = textwrap.fill(_note(result, rows), round(LETTERS_AN_INCH * width))
     across = max(map(len, rows)) if width > house.NARROW else 1
     down = sum(math.ceil(len(row) / across) for row in rows)
-    panel_height = CELL_HEIGHT * _shape(result)[0] + LINE_HEIGHT * (LINES_AROUND + (len(rows) > 1))
+    cells_down = _shape(result)[0] + 1 + max(len(row[0].rivals) for row in rows)
+    panel_height = CELL_HEIGHT * cells_down + LINE_HEIGHT * (LINES_AROUND + (len(rows) > 1))
     figure = canvas.new_figure(width, down * panel_height + LINE_HEIGHT * (2 + (title + note).count("\n")))
     first = 1
     for row in rows:
@@ -70,27 +79,19 @@ def map_figure(result: Map, width: float, only: str | None) -> Figure:
     return figure
 
 
-def _headlines(rows: Sequence[Sequence[Panel]]) -> list[str]:
-    """Name the best cells.  If there are several problems, each has a line with the name that its panels have."""
-    if len(rows) == 1:
-        return map_text.headlines(rows)
-    lines = []
-    for row in rows:
-        lines += [f"{problem_in_words(map_text.race_of(row[0]).name)}:", *map_text.headlines([row])]
-    return lines
-
-
 def _note(result: Map, rows: Sequence[Sequence[Panel]]) -> str:
     sentences = []
     for row in rows:
         race = map_text.race_of(row[0])
         # The split can move the best cell, and a figure is handed on without the text that says so.
-        split = ", with the samples sorted by label" if race.split is Split.BY_LABEL else ""
+        split = ", non-IID (sorted by label)" if race.split is Split.BY_LABEL else ""
         sentences.append(f"{problem_in_words(race.name)}{split}, until {row[0].sgd.accuracy}.")
         sentences += map_text.describe_other_accuracies(row)
     if rows[0][0].marked:
-        sentences.append("The fastest cell of a network has a frame, and bold ones are not clearly slower.")
-    return " ".join([*sentences, "Each panel has its own step sizes.", map_text.describe_modelling(result)])
+        sentences.append(
+            "Bold cells are fastest on their network, or not clearly slower. The mildest tied one has a frame."
+        )
+    return " ".join([*sentences, "Each panel has its own learning rates.", map_text.describe_modelling(result)])
 
 
 def _shape(result: Map) -> tuple[int, int]:
@@ -99,10 +100,11 @@ def _shape(result: Map) -> tuple[int, int]:
 
 
 def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inches: float) -> None:
-    """The runs and the prediction share their unit and their colours.  The bound lies far above, and has its own."""
+    """Draw one panel.  All have the unit of the first.  The bound lies far above the others, and has its own colours."""
     alike = [other for other in row if (other.source is Source.BOUND) == (panel.source is Source.BOUND)]
     times = [other.points[place].tuned for other in alike for place in other.cells_with_time] or [1.0]
-    unit = next((name for name in UNITS if max(times) < LONGEST_NUMBER * UNITS[name]), "years")
+    longest = max((row[0].points[place].tuned for place in row[0].cells_with_time), default=1.0)
+    unit = next((name for name in UNITS if longest < LONGEST_NUMBER * UNITS[name]), "years")
     seconds = np.reshape([point.tuned for point in panel.points], _shape(result))
     size = min(7.5, POINTS_AN_INCH * inches / seconds.shape[1])
     scale = LogNorm(min(times), max(*times, LEAST_RANGE * min(times)))
@@ -116,7 +118,7 @@ def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inc
         axes.text(
             x + 0.5,
             y + 0.5,
-            format_number(time / UNITS[unit]),
+            _format_cell(time / UNITS[unit]),
             font,
             ha="center",
             va="center_baseline",
@@ -124,7 +126,8 @@ def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inc
         )
         if place in panel.marked and place == panel.best_on_same_network(place):
             axes.add_patch(Rectangle((x, y), 1, 1, fill=False, edgecolor=house.RED, lw=1.2, zorder=3, clip_on=False))
-    axes.set(xlim=(0, seconds.shape[1]), ylim=(0, seconds.shape[0]), yticks=[], frame_on=False)
+    top = seconds.shape[0] + RIVAL_GAP + 1 + len(panel.rivals)
+    axes.set(xlim=(0, seconds.shape[1]), ylim=(0, top), yticks=[], frame_on=False)
     for axis, (name, values) in zip((axes.xaxis, axes.yaxis), reversed(list(result.over.items())), strict=False):
         ticks = [f"{100 * value:.3g} %" if name == "delta" else format_tick(name, value) for value in values]
         if axis is axes.xaxis and name == "bandwidth":
@@ -133,10 +136,40 @@ def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inc
         axis.set_label_text(AXES.get(name, name))
     axes.tick_params(length=0)
     axes.grid(False)
-    of_sgd = {panel.point_at(panel.sgd, place).tuned for place in range(seconds.size)}
-    has_baseline = len(of_sgd) == 1 and panel.source is not Source.BOUND
-    baseline = f" (SGD: {format_number(min(of_sgd) / UNITS[unit])})" if has_baseline else ""
-    axes.set_title(f"{TITLES[panel.source]}\n{unit}{baseline}", size=8)
+    axes.yaxis.label.set_y(seconds.shape[0] / 2 / top)
+    axes.set_title(f"{TITLES[panel.source]}\nwall-clock time to target ({unit})", size=8)
+    for place, rival in enumerate((panel.sgd, *panel.rivals)):
+        own = np.reshape([panel.point_at(rival, index).tuned for index in range(seconds.size)], seconds.shape)
+        _draw_rival(axes, rival.title, own / UNITS[unit], seconds.shape[0] + RIVAL_GAP + place, size)
+
+
+def _format_cell(time: float) -> str:
+    """Write a time so that it fits into a cell.
+
+    >>> _format_cell(1234.0), _format_cell(1987654.0)
+    ('1230', '2.0e6')
+    """
+    return (
+        f"{time:.1e}".replace("e+0", "e").replace("e+", "e")
+        if LONGEST_NUMBER <= time < math.inf
+        else format_number(time)
+    )
+
+
+def _draw_rival(axes: Axes, title: str, times: np.ndarray, y: float, size: float) -> None:
+    """Draw a row above the map: a time for each column if the columns are the networks, and else the range of all."""
+    if np.isnan(times).all():
+        return
+    columns = times.shape[1]
+    axes.add_patch(Rectangle((0, y), columns, 1, facecolor="0.92", edgecolor="white", lw=1))
+    if len(np.unique(times)) > 1 and np.allclose(times, times[0], equal_nan=True):
+        texts = {column + 0.5: _format_cell(time) for column, time in enumerate(times[0])}
+        labels = [label.get_text() for label in axes.get_yticklabels()]
+        axes.set_yticks([*axes.get_yticks(), y + 0.5], [*labels, SHORT_TITLES.get(title, title)], size=size)
+    else:
+        texts = {columns / 2: f"{title}: {format_range(times[~np.isnan(times)].tolist(), _format_cell)}"}
+    for x, text in texts.items():
+        axes.text(x, y + 0.5, text, size=size, ha="center", va="center_baseline", in_layout=False)
 
 
 def _fill_with_winners(axes: Axes, panel: Panel, place: int, corner: tuple[int, int]) -> None:

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import base64
+import io
 import logging
 from typing import TYPE_CHECKING
 
 from verify_rates._compare.number_formats import format_quantity
 from verify_rates._compare.question.axes import Range, read_values
-from verify_rates._plots.canvas import as_png
+from verify_rates._plots.canvas import NOTEBOOK_DPI
 from verify_rates.checks._processes import optional
 from verify_rates.errors import UsageError
 
@@ -17,6 +18,7 @@ if TYPE_CHECKING:
 
     from verify_rates._compare.answer.comparison import Comparison
 
+SHARPNESS = 2  # pixels of the picture for each one of the page, as dense screens have
 FACTORS = (0.1, 0.2, 0.5, 1, 2, 5, 10)  # the usual stops of a slider, as multiples of the map's value
 
 
@@ -37,7 +39,12 @@ def with_sliders(result: Comparison, **ranges: Range | None) -> object:
     sliders: dict[str, SelectionSlider] = {}
 
     def redraw(_: object = None) -> None:
-        picture.value = as_png(map_on({name: slider.value for name, slider in sliders.items()}).plot())
+        figure = map_on({name: slider.value for name, slider in sliders.items()}).plot()
+        png = io.BytesIO()
+        figure.savefig(png, format="png", dpi=SHARPNESS * NOTEBOOK_DPI)
+        # A box would stretch the picture to its own width, which blurs it.
+        picture.layout.width = f"{round(figure.get_figwidth() * NOTEBOOK_DPI)}px"
+        picture.value = png.getvalue()
 
     for name, values in stops.items():
         options = [(format_quantity(name, value), value) for value in values]

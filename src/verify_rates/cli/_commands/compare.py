@@ -1,4 +1,4 @@
-"""``compare``: measured, predicted and worst-case times, over a range of networks."""
+"""``compare``: simulated, predicted and worst-case times, over a range of networks."""
 
 from __future__ import annotations
 
@@ -50,11 +50,12 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option(
     "--over", multiple=True, metavar="KEY=V|V|...", help="Draw a map over this quantity, as 'tau=0|2|8'; at most twice."
 )
+@click.option("--rivals/--no-rivals", default=True, help="A map also tunes momentum, Local SGD, and on a model Adam.")
 @click.option("--latency", type=Measured("latency"), help="One value, or a range as 1ms:10s:5 (the default).")
 @click.option(
     "--bandwidth", type=Measured("bandwidth"), help="One value, or a range as 100Mbit/s:100Gbit/s:4 (the default)."
 )
-@click.option("--delta", help="Share of the entries sent, as 0.1 or 0.05:1:5 (default: each method's best).")
+@click.option("--delta", help="Compression ratio k/d, as 0.1 or 0.05:1:5 (default: each method's best).")
 @click.option("--compressor", help="As scaled_sign, rounded:8 or low_rank:2 (default: the method's own, or top-k).")
 @click.option("--network", "measured", multiple=True, metavar="FILE", help="A measured link, for what is not given.")
 @click.option("--trace", metavar="FILE", help="A bandwidth over time, which all links follow; deco_sgd adapts to it.")
@@ -66,9 +67,9 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
     help="Time of one batch, or its distribution (default: 10ms); several: one a worker.",
 )
 @click.option("--relative-bandwidth", metavar="F,F,...", help="A factor on the bandwidth for each worker, as 1,1,0.1.")
-@click.option("--size", type=Measured("size"), help="One uncompressed vector (default: 50MB, or your model's).")
+@click.option("--size", type=Measured("size"), help="Model size (default: 50MB, or your model's).")
 @click.option("--workers", type=COUNT, help="How many workers there are (default: 4).")
-@click.option("--collective", metavar="SPEC", help="What carries out an average, as for timeline: ring, direct, ...")
+@click.option("--collective", metavar="SPEC", help="The all-reduce, as for timeline: direct, gloo, ring, ...")
 @click.option("--encode", help="Time of compressing one vector, or 'buckets(4, each=0.1ms)' (default: 0s).")
 @click.option("--link", help="fifo (the default); blocking: the latency holds the link as well.")
 @click.option("--topology", help="The graph of methods that gossip (default: ring).")
@@ -76,10 +77,10 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--problem", multiple=True, help="A problem, or several (default: the logistic and the sigmoid loss).")
 @_DATA
 @_WEIGHTS
-@click.option("--target", type=NUMBER, help="Accuracy as a share of the first error (default: by the problem).")
-@click.option("--loss", type=NUMBER, help="Race to this loss instead, on held-out data if there are some.")
-@click.option("--budget", type=COUNT, help="Race to the loss of the first method after so many steps (models: 256).")
-@click.option("--accumulate", metavar="B", help="Batches in a gradient, as 1 or 1,4,16 (default: each method's best).")
+@click.option("--target", type=NUMBER, help="Accuracy as a fraction of the first error (default: by the problem).")
+@click.option("--loss", type=NUMBER, help="Train to this loss instead, on held-out data if there are some.")
+@click.option("--budget", type=COUNT, help="Train to the loss of the first method after so many steps (models: 256).")
+@click.option("--accumulate", metavar="B", help="Gradient accumulation steps, as 1 or 1,4,16 (default: tuned).")
 @click.option("--schedule", help="constant, or linear for a warm-up and a decay (the default for a loss).")
 @click.option("--claim", multiple=True, metavar="ID", help="Test and draw this claim instead of the theorem.")
 @click.option("--predict-only", is_flag=True, help="Only predict the times, without runs and bounds; for large data.")
@@ -101,7 +102,7 @@ EXIT_CODES = {"consistent": 0, "disagrees": 1, "inconclusive": 4}
 @click.option("--venue", help="Whose page the figures fit (default: icml).")
 @click.option("--width", type=click.Choice(["column", "page"]), help="How wide they are on it.")
 @click.option("--latex", type=OUTPUT, metavar="FILE", help="Write the theorems side by side.")
-@click.option("--seeds", type=COUNT, help="Fresh runs that measure a time (default: 8, or 3 for a loss).")
+@click.option("--seeds", type=COUNT, help="Fresh runs behind each time (default: 8, or 3 for a loss).")
 @click.option("--seed", type=NATURAL, help="The number that all runs share (default: 0).")
 @click.option("--engine", help="numba (the default), numpy or cupy.")
 @click.option("--jobs", type=COUNT, help="Processes at once (default: one for each core).")
@@ -125,12 +126,12 @@ def compare(
     as_json: bool,
     **options: Any,  # Any: they are passed on
 ) -> int:
-    """Measure, predict and bound the time of methods on slow networks.
+    """Simulate, predict and bound the time of methods on slow networks.
 
     Example: compare gd ef_sgd local_sgd dd_ef_sgd --plot figure.pdf
 
     A method may fix its parameters, as 'slowmo(beta=0.5)', or tune them, as 'slowmo(beta=[0, 0.5, 0.9])'.
-    The step size, the batch, H, tau and delta are chosen for each network.
+    The learning rate, gradient accumulation, local steps H, staleness tau and compression ratio delta are tuned.
     An asynchronous method also gets its best buffer size, unless that is given, as in 'fedbuff(buffer=2)'.
     With --over 'tau=0|2|8' --over 'delta=0.1|1', the answer is a map, in whose cells all else is tuned.
     The details have all intervals, settings and theorems. They also explain the bounds' gap, which needs more runs.

@@ -1,0 +1,122 @@
+"""Write the lines that end an answer: what the winner costs on real exchanges, and how to train with it.
+
+They need the winner's ``Experiment``, which a stored comparison lacks.  So they are written once, and stored as text.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator, Sequence
+
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.races import make_races
+from verify_rates._compare.answer.result import Study
+from verify_rates._compare.answer.tuned_values import tuned_values
+from verify_rates._compare.answer.winners import tied
+from verify_rates._compare.question.axes import Link
+from verify_rates._compare.question.entries import DELAY
+from verify_rates._compare.question.plan import CONSTANT
+from verify_rates._compare.question.settings import BATCHES, DELTA, Choice, hyper_parameters
+from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._support.lists import join_with_and
+from verify_rates._support.screen import COLUMNS, wrapped
+from verify_rates.solvers._specs import split_spec
+
+ON_ONE_NETWORK = "Next, compare on your own network alone, to get the winner's call of vr.torch_optimizer."
+
+
+def advise_on_comparison(result: Comparison, experiments: Sequence[Experiment]) -> list[str]:
+    """Write the next step for the first problem's winner.  Among tied methods, that is the one named first."""
+    race, *other_problems = make_races(result.sweeps)
+    if any(study.is_claim for study in result.studies) or not any(map(tied, race.cases)):
+        return []
+    if len(race.cases) > 1:
+        return [ON_ONE_NETWORK]
+    winner = tied(race.cases[0])[0]
+    experiment = experiments[winner]
+    return advise(experiment, experiment.plan.links[0], race.studies[winner], names_problem=bool(other_problems))
+
+
+def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: bool) -> list[str]:
+    """Write the lines for the settings of a study that has this one network."""
+    settings, batches, gamma = tuned_values(study, study.points[0])
+    choice = Choice({**settings, BATCHES: batches})
+    sentences = []
+    if batches >= experiment.task.full_pass > 1:
+        sentences.append(
+            f"Here {batches} batches are all of a worker's data and have no noise, unlike in large training."
+        )
+    if reason := _why_no_optimiser(experiment, choice):
+        sentences.append(f"{study.title} has no call of vr.torch_optimizer: {reason}.")
+        call = []
+    else:
+        sentences.append(_introduce_call(experiment, choice, study.problem if names_problem else ""))
+        call = _wrap_call(list(_list_arguments(experiment, choice, gamma)))
+    return [*"\n".join(wrapped(sentence, later="  ") for sentence in sentences).splitlines(), *call]
+
+
+def _why_no_optimiser(experiment: Experiment, choice: Choice) -> str:
+    """Say why the optimiser could not repeat these runs; empty if it can."""
+    if experiment.entry.adapts:
+        return "that keeps its staleness and its compression ratio"
+    if experiment.plan.sampled:
+        return "that samples no workers"
+    return ""
+
+
+def _introduce_call(experiment: Experiment, choice: Choice, problem: str) -> str:
+    """Say what the training loop must add, and which settings carry over to another model."""
+    sentence = f"Next, train as tuned for {problem}" if problem else "Next, train with the call below"
+    if choice[BATCHES] > 1:
+        sentence += f", averaging {choice[BATCHES]} batches a step"
+    if experiment.plan.schedule != CONSTANT:
+        sentence += ", with a warm-up and a linear decay"
+    # These settings set the time of a step, which depends on the model only by its size and its compute time.
+    names = [name for name in (experiment.entry.round_length, DELAY, DELTA) if name and name in choice]
+    if not names:
+        return f"{sentence}. The learning rate gamma does not carry over to another model, so tune it again."
+    carry = f"{join_with_and(names)} {'carries' if len(names) == 1 else 'carry'}"
+    return (
+        f"{sentence}. As a start, {carry} over to a model of this size and speed. "
+        "The learning rate gamma does not, so tune it again."
+    )
+
+
+def _list_arguments(experiment: Experiment, choice: Choice, gamma: float) -> Iterator[str]:
+    """Yield the text of the call's arguments, in the pieces between which a line may end."""
+    method, plan = experiment.entry.method, experiment.plan
+    yield json.dumps(method.name)
+    yield "model.parameters()"
+    hyper = {"gamma": float(f"{gamma:.3g}"), **hyper_parameters(experiment.complete(choice))}
+    yield from json.dumps(hyper).split(", ")
+    if experiment.messages:
+        yield f"compressor={_write_compressor(experiment, choice)}"
+    if (topology := plan.run_options(experiment.entry).get("topology")) is not None:
+        yield f"topology={json.dumps(topology) if isinstance(topology, str) else 'topology'}"
+    if plan.network["collective"] == "gloo":
+        yield 'collective="gloo"'
+
+
+def _write_compressor(experiment: Experiment, choice: Choice) -> str:
+    """Write the compressor as Python.  A sparsifier gets its k in per cent, which fits a model of any size."""
+    messages = experiment.messages
+    assert messages is not None
+    if not messages.is_sparse:
+        given = experiment.entry.compressor or experiment.entry.method.compressor
+        return json.dumps(given) if isinstance(given, str) else "compressor"
+    if choice[DELTA] == 1 and not messages.is_mask:
+        return '"identity"'
+    name, _, options = split_spec(str(messages.compressor), "compressor")
+    k = f"{100 * choice[DELTA]:.3g}%"
+    others = [f"{option}={value}" for option, value in options.items() if option != "k"]
+    return json.dumps(f"{name}(k={k}, {', '.join(others)})" if others else f"{name}:{k}")
+
+
+def _wrap_call(pieces: Sequence[str]) -> list[str]:
+    lines = [f"  vr.torch_optimizer({pieces[0]},"]
+    for piece in pieces[1:]:
+        if len(longer := f"{lines[-1]} {piece},") <= COLUMNS:
+            lines[-1] = longer
+        else:
+            lines.append(f"      {piece},")
+    return [*lines[:-1], f"{lines[-1].removesuffix(',')})"]

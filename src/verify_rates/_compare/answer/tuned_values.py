@@ -1,0 +1,42 @@
+"""Put what tuning has chosen into words: the settings of a winner, and the method that it has become."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from verify_rates._compare.answer.result import Point, Study
+from verify_rates._compare.answer.tables import format_setting
+from verify_rates._compare.number_formats import REDUCES_TO, format_range
+
+
+def tuned_values(study: Study, point: Point) -> tuple[dict[str, float], int, float]:
+    """Return the settings, the accumulated batches and the learning rate: of the runs, or else of the prediction."""
+    if study.is_measured:
+        return point.tuned_settings, point.tuned_batches, point.tuned_gamma
+    return point.predicted_settings, point.predicted_batches, point.predicted_gamma
+
+
+def describe_settings(study: Study, points: Sequence[Point], known: Collection[str] = ()) -> str:
+    """Write the range of each tuned setting, as ``H = 4 to 16, accumulation 2``, except the ``known`` ones."""
+    settings, batches, _ = zip(*(tuned_values(study, point) for point in points), strict=True)
+    names = [name for name in settings[0] if name not in known and study.tuning and name in study.tuning.settings]
+    parts = [f"{name} = {format_range([values[name] for values in settings], format_setting)}" for name in names]
+    if max(batches) > 1:
+        parts.append(f"accumulation {format_range(batches, format_setting)}")
+    return ", ".join(parts)
+
+
+def reduced_method(point: Point) -> str:
+    """Return the simpler method whose steps the tuned one takes, such as "plain SGD"; empty if there is none."""
+    return point.unpaid.partition(REDUCES_TO)[2]
+
+
+def name_as_tuned(study: Study, points: Sequence[Point]) -> str:
+    """Return the method's title, or what it has become if tuning has turned the same ideas off at all these points."""
+    turned_off = [point.unpaid.partition(REDUCES_TO)[0].partition(": ")[2] for point in points]
+    if len(set(turned_off)) > 1 or not turned_off[0]:
+        return study.title
+    # The clause reads like "the best H is 1 and the best tau is 0".
+    name = f"{study.title} at {turned_off[0].replace('the best ', '').replace(' is ', ' = ')}"
+    simpler, *others = {reduced_method(point) for point in points}
+    return f"{simpler[0].upper()}{simpler[1:]} ({name})" if simpler and not others else name

@@ -1,0 +1,26 @@
+"""The rivals on every map: the simple methods that a practitioner would try first.
+
+A gain over plain SGD says little if momentum or local steps gain as much.  So these are tuned on each network of the
+map, as freely as its cells.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from verify_rates._compare.question.entries import Entry, read_entry
+from verify_rates._compare.question.task import Task
+from verify_rates.solvers._tensors import shapes_of
+
+# The best momentum is 0.5 on the digits and 0.8 on a9a, so the usual 0.9 alone would be a weak rival.
+RIVALS = ("sgd_momentum(beta=[0, 0.5, 0.8, 0.9, 0.95])", "local_sgd")
+RIVALS_ON_NEURAL_NETWORKS = (*RIVALS, "adam")
+
+
+def list_rivals(task: Task, mapped: Sequence[Entry]) -> list[Entry]:
+    """List the rivals on this task, except those that the map is about."""
+    if task.allocates:  # they would seek a common minimiser, which is another task
+        return []
+    rivals = map(read_entry, RIVALS_ON_NEURAL_NETWORKS if shapes_of(task.problem) else RIVALS)
+    labels = {entry.label for entry in mapped}
+    return [rival for rival in rivals if rival.label not in labels]
