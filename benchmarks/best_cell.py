@@ -18,9 +18,9 @@ HEAD = """## The predicted best cell of a map
 
 `python benchmarks/best_cell.py` maps delayed EF-SGD over four delays and three shares, on the demo's network.
 The tasks are logistic regressions with the ridge 0.002 on three data sets of scikit-learn, and were fixed before the
-first run. A cell is (tau, delta). The *cost* is the measured time of the predicted cell over that of the best one.
+first run. A cell is (tau, delta). The *cost* is the simulated time of the predicted cell over that of the best one.
 
-| data | workers | best cell | its gain over SGD | predicted cell | cost | predicted over measured, all cells |
+| data | workers | best cell | its gain over SGD | predicted cell | cost | predicted over simulated, all cells |
 | --- | --- | --- | --- | --- | --- | --- |"""
 
 
@@ -35,7 +35,9 @@ def write_table(name: str, folder: Path) -> Path:
 
 def measure(data: str | Path, workers: str) -> str:
     problem = f"logistic(lam=0.002, batch=8, shards={SPLITS[workers]})"
-    cells = vr.compare("dd_ef_sgd", over=OVER, problem=problem, data=data, worst_case=False, **NETWORK).to_frame()
+    cells = vr.compare(
+        "dd_ef_sgd", over=OVER, problem=problem, data=data, worst_case=False, rivals=False, **NETWORK
+    ).to_frame()
     best, picked = (cells.loc[cells[column].idxmin()] for column in ("tuned", "predicted"))
     ratios = cells.predicted / cells.tuned
     row = (

@@ -361,7 +361,7 @@ def test_not_waiting_beats_a_slow_worker_only_if_its_data_are_not_needed():
     for part in ("paid for and dropped", "Fast workers' data weigh more", "no prediction or bound", "10 ms to 1 s a"):
         assert part in said
     assert "more problem" not in said
-    assert "asynchrony does not pay" in " ".join(result.details().split())
+    assert "asynchrony does not help" in " ".join(result.details().split())
     assert str(Comparison.from_dict(json.loads(result.to_json()))) == str(result)
 
 

@@ -110,7 +110,7 @@ def test_sgd_does_not_idle_on_a_slow_link():
     result = runs(["gd", "local_sgd"], task.format(8), latency="10s", engine="numba")
     sgd, _ = points(result)
     assert sgd.tuned == pytest.approx(plain, rel=0.25) and sgd.at_given_batch > 15 * sgd.tuned
-    assert "local steps do not pay: the best H is 1, which is plain SGD" in said(result)
+    assert "local steps do not help: the best H is 1, which is plain SGD" in said(result)
     assert "SGD at the given batch" in [text.get_text() for text in result.plot(bands=True).legends[0].get_texts()]
 
 

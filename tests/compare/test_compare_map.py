@@ -33,8 +33,10 @@ def study(name, seconds, bounds=(NAN,) * 4):
     return Study(name, "a problem", True, "it is solved", Basis.RUNS, "", points, title=name)
 
 
-def made_up(*studies, over=OVER, sgd=(100,) * 4):
-    return Comparison("cell", [0, 1, 2, 3], "4 workers", list(studies), over=over, baselines=[study("SGD", sgd)])
+def made_up(*studies, over=OVER, sgd=(100,) * 4, rivals=()):
+    return Comparison(
+        "cell", [0, 1, 2, 3], "4 workers", list(studies), over=over, baselines=[study("SGD", sgd)], rivals=list(rivals)
+    )
 
 
 def in_one_line(result):
@@ -47,11 +49,45 @@ def in_one_line(result):
         ((90, 100, 25, 80), "M does best at tau = 2, delta = 0.125: 25 s, 4.0 times faster than SGD."),
         ((NAN, 97, math.inf, 200), "M does best at tau = 0, delta = 1: 97 s, with no clear gain over SGD."),
         ((300, 400, 500, 600), "M does best at tau = 0, delta = 0.125: 300 s, 3.0 times slower than SGD."),
-        ((NAN, math.inf, NAN, NAN), "No cell has a measured time to the target."),
+        ((NAN, math.inf, NAN, NAN), "No cell has a simulated time to the target."),
     ],
 )
 def test_the_first_line_has_the_best_cell_and_its_gain(seconds, said):
     assert str(made_up(study("M", seconds))).splitlines()[0] == said
+
+
+@pytest.mark.parametrize(
+    ("seconds", "line", "said"),
+    [
+        (10, 0, "R beats every cell: 10 s."),
+        (24, 1, "The strongest rival, R, needs 24 s: a tie."),
+        (50, 1, "The strongest rival, R, needs 50 s: 2.0 times as long."),
+        (NAN, 1, "The strongest rival, Q, needs 75 s: 3.0 times as long."),
+    ],
+)
+def test_the_headline_names_the_strongest_rival(seconds, line, said):
+    result = made_up(study("M", (90, 100, 25, 80)), rivals=[study("Q", (75,) * 4), study("R", (seconds,) * 4)])
+    assert str(result).splitlines()[line] == said
+    assert ("R has no time" in str(result)) == math.isnan(seconds)
+
+
+def test_a_rival_that_wins_on_another_network_is_not_hidden():
+    over = {"H": [1, 8], "latency": [0.01, 1]}
+    result = made_up(study("M", (10, 900, 20, 100)), over=over, sgd=(10, 900) * 2, rivals=[study("R", (5, 300) * 2)])
+    assert "A rival beats every cell on 1 of 2 networks" in str(result)
+
+
+@pytest.mark.parametrize(("milder", "cell"), [(27, "tau = 2, delta = 1: 27 s"), (29, "tau = 2, delta = 0.125: 25 s")])
+def test_among_tied_cells_the_mildest_is_recommended(milder, cell):
+    assert str(made_up(study("M", (90, 100, 25, milder)))).startswith(f"M does best at {cell}")
+
+
+@pytest.mark.slow
+def test_the_figure_has_the_rivals_and_one_unit():
+    result = made_up(study("M", (90, 100, 25, 80), bounds=(2e6,) * 4), rivals=[study("R", (50,) * 4)])
+    runs, proved = ([text.get_text() for text in axes.texts] for axes in result.plot().axes)
+    assert runs[4:] == ["SGD: 100", "R: 50"] and proved == ["2.0e6"] * 4
+    assert len(result.plot(panel="measured").axes) == len(result.plot(panel="simulated").axes) == 1
 
 
 def test_a_fast_network_is_no_merit_of_a_cell():
@@ -62,7 +98,7 @@ def test_a_fast_network_is_no_merit_of_a_cell():
 
 def test_it_says_when_the_bound_prefers_another_cell_and_covers_other_runs():
     answer = in_one_line(made_up(study("M", (90, 100, 25, 80), bounds=(9000, 1000, 5000, 2000))))
-    assert "is 10 to 200 times the measured time. It prefers tau = 0, delta = 1, where runs take 4.00" in answer
+    assert "is 10 to 200 times the simulated time. It prefers tau = 0, delta = 1, where runs take 4.00" in answer
     assert "not about the tuned runs, whose step sizes are up to 100 times" in answer
 
 
@@ -89,12 +125,10 @@ def test_the_figure_of_two_problems_says_what_belongs_to_which():
 
     studies, baselines = on_both("M", (90, 100, 25, 80)), on_both("SGD", (100,) * 4)
     figure = Comparison("cell", [0, 1, 2, 3], "4 workers", studies, over=OVER, baselines=baselines).plot()
-    assert figure.get_suptitle().splitlines()[::2] == [
-        "Logistic regression on the digits:",
-        "Sigmoid loss on the digits:",
-    ]
+    titles = [axes.get_title().splitlines()[0] for axes in figure.axes]
+    assert titles == ["Logistic regression on the digits", "Sigmoid loss on the digits"]
     note = " ".join(figure.get_supxlabel().split())
-    assert "digits, with the samples sorted by label, until it is solved. Sigmoid loss on the digits, until" in note
+    assert "digits, non-IID (sorted by label), until it is solved. Sigmoid loss on the digits, until" in note
 
 
 def test_a_gain_over_the_baseline_comes_before_a_tie():

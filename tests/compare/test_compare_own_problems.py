@@ -92,7 +92,7 @@ def test_a_model_gives_the_same_answer_in_two_processes_and_is_kept(tmp_path, mo
     shared = compared(jobs=2)
     shutil.rmtree(tmp_path / "kept")
     assert compared(jobs=1).to_json() == shared.to_json() and not caplog.records
-    assert "held-out loss" in str(shared) and "84 B a vector" in shared.network
+    assert "held-out loss" in str(shared) and "model size 84 B" in shared.network
     assert math.isfinite(shared.studies[0].points[0].tuned)
     monkeypatch.setattr(Runner, "new_record", None)
     assert compared(jobs=1).to_json() == shared.to_json()

@@ -103,7 +103,7 @@ def test_a_first_place_as_plain_sgd_is_named():
 def test_the_gain_of_the_batch_names_a_method_that_was_compared():
     plain = study("B", [10])
     plain.points[:] = [replace(point, at_given_batch=50) for point in plain.points]
-    assert "Tuning its batch has made B up to 5.0 times faster." in said(comparison(study("A", [10]), plain))
+    assert "Gradient accumulation has made B up to 5.0 times faster." in said(comparison(study("A", [10]), plain))
 
 
 @pytest.mark.slow
@@ -134,7 +134,7 @@ def test_the_table_marks_the_first_place():
 
 
 def test_a_single_method_shows_its_interval():
-    assert "A, measured 10 95 % interval from 5 to 20" in said(comparison(study("A", [10], spread=2)))
+    assert "A, simulated 10 95 % interval from 5 to 20" in said(comparison(study("A", [10], spread=2)))
 
 
 def test_a_method_without_a_gain_is_named_unless_its_time_is_unknown():
@@ -201,15 +201,15 @@ def test_sorted_samples_come_with_the_option_that_shuffles_them():
 @pytest.mark.parametrize(("unlike", "decides"), [(200, True), (50, False)])
 def test_two_splits_say_whether_they_decide_the_winner(unlike, decides):
     text = said(comparison(*dealt(Split.AT_RANDOM, A=[100], B=[10]), *dealt(Split.BY_LABEL, A=[100], B=[unlike])))
-    assert "toy, alike workers" in text and "toy, unlike workers" in text and "shards=" not in text
+    assert "toy, IID data" in text and "toy, non-IID data" in text and "shards=" not in text
     assert ("The split of the data decides the winner" in text) == decides
-    assert ("B is up to 10 times faster than A with alike workers" in text) == decides
+    assert ("B is up to 10 times faster than A on IID data" in text) == decides
 
 
 @pytest.mark.exhaustive
 def test_where_local_steps_do_not_pay_the_answer_names_the_split():
     result = vr.compare(["gd", "local_sgd"], latency="1s", bandwidth="10Gbit/s", worst_case=False, seeds=3, jobs=1)
-    assert "local steps do not pay" in result.studies[1].points[0].unpaid
+    assert "local steps do not help" in result.studies[1].points[0].unpaid
     assert "shards=homogeneous deals them at random" in said(result)
     assert_fits_a_screen(str(result))
 
@@ -239,7 +239,7 @@ def with_predictions(measured, predicted, **fields):
 def test_the_count_and_the_marks_of_predictions_have_one_definition(measured, predicted, count, marks):
     result = with_predictions(measured, predicted, prediction_failed=True)
     details = long_text(result)
-    assert re.findall(r"Theory predicts (\d of \d)", said(result) + details) == [count, count]
+    assert re.findall(r"model predicts (\d of \d)", said(result) + details) == [count, count]
     assert re.findall(r"(\S+)!", details) == marks and "failed" not in details
 
 
@@ -261,7 +261,7 @@ def test_the_report_opens_with_one_figure_one_table_and_what_was_run(tmp_path):
     assert "<tr><th>B<td>5<i>*</i><td>40<i></i>" in opening
     for part in ("The data are 60 samples.", ACCURACY, "Latency 1 s and 2 s.", "A: step size = 0.1, B = 1 to 2."):
         assert part in opening.partition("What was run")[2]
-    assert "Theory predicts 1 of 2" in opening and re.findall(r"<td>(\d+)!", folded) == ["90"]
+    assert "model predicts 1 of 2" in opening and re.findall(r"<td>(\d+)!", folded) == ["90"]
 
 
 @pytest.mark.parametrize(

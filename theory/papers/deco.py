@@ -8,7 +8,7 @@ from fractions import Fraction
 from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import Contender, Experiment, Map, Race, Varied
 from verify_rates.theory._tightness.shared_settings import for_every_worker
-from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
+from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
 
 with later():
@@ -48,7 +48,12 @@ PAPER = Paper(
 )
 SUMMARY = (
     "DeCo-SGD combines two remedies for a slow network: it compresses gradients with error feedback, and it applies "
-    "their average some steps late. It chooses the compression and the delay to suit the bandwidth and the latency."
+    "their average some steps late. It chooses the compression and the delay to suit the bandwidth and the latency. "
+    "Its abstract says that staleness amplifies the harm of compression exponentially. In our exact worst-case rates "
+    "the two costs add instead: each step of delay adds 5.5 to 10.3 iterations to those that shrink the distance by a "
+    "factor e, at every compression ratio from 1 to 0.1. These rates are for delays up to 4, mu/L = 0.1, a common "
+    "minimiser and no noise. Our nonconvex bound deco.5 is additive too. We have not read the paper's theorem, and an "
+    "upper bound with an exponential factor can still be true."
 )
 _BY_CLASS = "logistic(data=digits_squares, lam=0.0002, batch=8, shards=label)"
 _SGD = Contender("SGD", "gd")
@@ -75,7 +80,7 @@ EXPERIMENT = Experiment(
     needs="a high latency and little bandwidth",
     races=(
         Race(
-            "a logistic regression with unlike workers",
+            "a logistic regression on non-IID data",
             {"problem": _BY_CLASS, "compute": "200ms", "bandwidth": "500Mbit/s"},
             Varied("latency", ("200ms", "1s", "5s"), at="1s", along={"tau": (2, 6, 26)}),
             method=Contender("DeCo-SGD", "dd_ef_sgd(tau={tau}, compressor=topk:6)"),
@@ -114,7 +119,7 @@ EXPERIMENT = Experiment(
     "search, though its step size was tuned on the trace too. "
     "On constant networks, the rule does at least as well on the regression as tuning by runs, "
     "and it beats the static choice once the latency grows. On the language model, the longer delay costs as much in "
-    "steps as it saves in waiting, so the rule beats the static choice only on the thinnest link. Compression adds "
+    "steps as it saves in waiting, so the rule beats the static choice only at the lowest bandwidth. Compression adds "
     "only about a tenth to the steps of the delayed method.",
     our_bound=Contender(
         "DeCo-SGD with tuned delay and share",
@@ -124,8 +129,8 @@ EXPERIMENT = Experiment(
     not_drawn="a description quotes one factor of the theorem, and the rest we only recall",
     map=Map(
         "How much delay and compression?",
-        "The map has the regression with unlike workers, and every cell gets its best step size and batch. "
-        "The rule, as we recall it, chooses for the given batch.",
+        "The map has the regression on non-IID data, and every cell and rival gets its best learning rate and "
+        "batch. The rule, as we recall it, chooses for the given batch.",
         {
             "methods": ["dd_ef_sgd"],
             "over": {"tau": "0|1|2|6|16", "delta": "0.016|0.047|0.125|1"},
@@ -186,12 +191,11 @@ def _in_delta(text: str, tau: int) -> tuple[sp.Expr, sp.Symbol]:
 
 @claim(
     "deco.2",
-    "For tau >= 2, the quoted factor phi_A = (1-delta)/(delta*(1-delta)^tau) tends to infinity as delta -> 1."
-    " It is least at delta = 1/tau.",
+    "A description of the paper quotes the factor phi_A = (1-delta)/(delta*(1-delta)^tau). We observe that for"
+    " tau >= 2 it tends to infinity as delta -> 1, and is least at delta = 1/tau. This is not the paper's claim.",
     kind="property",
     grid=product(tau=(2, 3, 6, 20)),
-    **DESCRIBED,
-    printed="phi = (1-delta)/(delta*(1-delta)^tau)",
+    source="derived",
     domain={"tau": (0, 30)},
     when=("tau >= 2",),
 )

@@ -29,6 +29,10 @@ with later():
 
 
 PAPER = Paper("SlowMo", "arXiv 1910.00643", kind="convergence")
+SUMMARY = (
+    "SlowMo adds an outer step with momentum to local SGD. Two statements of its submitted text fail as printed, and "
+    "we propose repairs. Each repair is certified at only two parameter points, so neither is proved in general."
+)
 _LOCAL_SGD = Contender("Local SGD", "local_sgd(H=12)")
 _SLOWMO = "slowmo(H=12, beta=0.7)"
 EXPERIMENT = Experiment(
@@ -211,6 +215,7 @@ COROLLARY_1: dict[str, Any] = THEOREM_1 | dict(
 COROLLARY_2: dict[str, Any] = dict(
     method="slowmo", measure="grad_norm", take="mean", bound=LOOKAHEAD, lets=STEP, setting=ALONE
 )
+_TWO_POINTS = "Our certificates cover two parameter points, and are no proof for others."
 CLAIMS = [
     Claim(
         "slowmo.1",
@@ -233,7 +238,7 @@ CLAIMS = [
     ),
     Claim(
         "slowmo.1.repaired",
-        "Theorem 1 holds if the bracket is squared and contains |1-beta-alpha|.",
+        "Theorem 1 holds if the bracket is squared and contains |1-beta-alpha|. " + _TWO_POINTS,
         when=(SAFE, ROUNDS),
         grid=product(L=0.25, n=2, H=2, N=4, sigma2=1, alpha=(0.75, 1), beta=0.25),
         runs=(
@@ -272,7 +277,7 @@ CLAIMS = [
     ),
     Claim(
         "slowmo.3.repaired",
-        "Corollary 2 holds if the bracket is squared and contains |1-alpha|.",
+        "Corollary 2 holds if the bracket is squared and contains |1-alpha|. " + _TWO_POINTS,
         when=("beta == 0", SAFE, ROUNDS),
         grid=product(L=0.25, n=1, H=2, N=4, sigma2=1, alpha=(0.75, 1), beta=0),
         runs=tuple({**LONE, **q} for q in POINTS if q["beta"] == 0),

@@ -7,7 +7,7 @@ A map has a layer of cells for each method on each problem.  Each cell is an exp
 hyper-parameters.  These are tuned as in any comparison, and then joined into one study with a point for each cell.  SGD
 gets a layer too, since all gains are taken over it, and so does each rival.  Their cells differ only in the network.
 
-A ``Point`` has three times: ``tuned`` is simulated, ``predicted`` is that of a quadratic model, and ``bound`` is proved.
+A ``Point`` has three times: ``tuned`` is simulated, ``predicted`` is a quadratic model's, and ``bound`` is proved.
 """
 
 from __future__ import annotations

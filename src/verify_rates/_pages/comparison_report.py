@@ -33,7 +33,7 @@ BANDS = (
     "Each band reaches from the time that an explicit function forces up to the bound."
 )
 HOW_TO_READ = (
-    "Times without a unit are seconds. Under a simulated time stand its 95 % interval and the values that tuning chose. "
+    "Times without a unit are seconds. Under a simulated time stand its 95 % interval and the tuned values. "
     f"A ! marks a prediction that is off by more than a factor of {CLOSE}."
 )
 

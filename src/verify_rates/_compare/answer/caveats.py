@@ -93,6 +93,8 @@ def has_fair_baseline(studies: Sequence[Study]) -> bool:
 
 def _warn_of_reduced_methods(races: Sequence[Race]) -> Iterator[str]:
     """Name the methods that come first, ahead of some other, only after tuning has turned their idea off."""
+    if len(races) == len(races[0].cases) == 1:  # the headline says so
+        return
     counts_by_simpler: dict[str, Counter[str]] = {}
     for race in races:
         for points in race.cases:

@@ -162,7 +162,7 @@ def warn_of_early_cuts(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]
     for studies in zip(*groups, strict=True):
         rows = [list(_mark_early_cuts(study, group)) for study, group in zip(studies, groups, strict=True)]
         if where := describe_ranges(sweeps, rows).get(True):
-            yield f"But {studies[0].title} may be faster {where}: its runs were given up before any other reached the target."
+            yield f"But {studies[0].title} may be faster {where}: its runs were given up before any other had ended."
 
 
 def _mark_early_cuts(study: Study, group: Sequence[Study]) -> Iterator[bool]:

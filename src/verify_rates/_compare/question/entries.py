@@ -21,7 +21,7 @@ from verify_rates._arguments import userfile
 from verify_rates._compare.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
 from verify_rates._compare.question.settings import Setting, delay_setting, listed_setting, local_steps_setting
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.question.values import as_list, as_numbers
+from verify_rates._compare.question.values import as_list, as_numbers, require_an_exchange
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers._specs import split_spec
@@ -322,6 +322,9 @@ def read_entry(spec: MethodSpec) -> Entry:
         raise UsageError(f"reweight is for a step that calls stale and neither sample nor each, unlike {method.name}.")
     if buffers and not entry.is_asynchronous:
         raise UsageError(f"{method.name} waits for all workers, so it has no buffer; a method with stale has one.")
+    for variant in entry.variants:
+        delay = 0 if entry.is_asynchronous else getattr(variant, DELAY, 0)
+        require_an_exchange(entry.label, getattr(variant, entry.round_length or "", 1), delay)
     return entry
 
 

@@ -17,8 +17,8 @@ from dataclasses import dataclass, replace
 from typing import get_type_hints
 
 from verify_rates._compare.question.axes import BANDWIDTH, LATENCY, READERS, Axis, Link, Range, read_values
-from verify_rates._compare.question.entries import DELAY, Entry, read_entry
-from verify_rates._compare.question.values import as_numbers, require_an_exchange
+from verify_rates._compare.question.entries import Entry, read_entry
+from verify_rates._compare.question.values import as_numbers
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
 
@@ -114,6 +114,4 @@ def fix_at_cell(entry: Entry, cell: Cell) -> Entry:
     if not values:
         return entry
     checked = read_entry((entry.method, {**entry.hyper, **entry.lists, **values}))
-    delay = 0 if entry.is_asynchronous else checked.hyper.get(DELAY, 0)
-    require_an_exchange(checked.label, checked.hyper.get(entry.round_length or "", 1), delay)
     return replace(entry, hyper=checked.hyper, buffers=entry.buffers or checked.buffers)

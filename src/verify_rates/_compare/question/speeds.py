@@ -15,6 +15,7 @@ from verify_rates._compare.number_formats import format_quantity
 from verify_rates._compare.question.values import as_list, as_number
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
+from verify_rates.solvers._value_lists import split_list
 from verify_rates.theory._notation import units
 from verify_rates.theory._timeline.random_pace import mean_of, of_each_worker
 from verify_rates.theory._timeline.stragglers import varies
@@ -85,7 +86,7 @@ def read_speeds(compute: object, relative_bandwidth: object = None, *, is_sample
 
 
 def _read_factors(given: object) -> tuple[float, ...]:
-    parts = given.split(",") if isinstance(given, str) else as_list(given)
+    parts = split_list(given, "relative_bandwidth") if isinstance(given, str) else as_list(given)
     factors = tuple(as_number(part, "relative_bandwidth") for part in parts)
     if len(factors) < 2 or not all(0 < factor < math.inf for factor in factors):
         raise UsageError(f"relative_bandwidth takes a positive factor for each worker, as 1,1,0.1, not {given!r:.60}.")

@@ -89,7 +89,7 @@ def _note(result: Map, rows: Sequence[Sequence[Panel]]) -> str:
         sentences += map_text.describe_other_accuracies(row)
     if rows[0][0].marked:
         sentences.append(
-            "Bold cells are fastest on their network, or not clearly slower. The mildest tied one has a frame."
+            "Bold cells are fastest on their network, or not clearly slower. The recommended one has a frame."
         )
     return " ".join([*sentences, "Each panel has its own learning rates.", map_text.describe_modelling(result)])
 
@@ -100,7 +100,7 @@ def _shape(result: Map) -> tuple[int, int]:
 
 
 def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inches: float) -> None:
-    """Draw one panel.  All have the unit of the first.  The bound lies far above the others, and has its own colours."""
+    """Draw one panel.  All have the unit of the first.  The bound lies far above, and has its own colours."""
     alike = [other for other in row if (other.source is Source.BOUND) == (panel.source is Source.BOUND)]
     times = [other.points[place].tuned for other in alike for place in other.cells_with_time] or [1.0]
     longest = max((row[0].points[place].tuned for place in row[0].cells_with_time), default=1.0)

@@ -1,0 +1,94 @@
+"""Advice that is fair and ready to run: a map's rivals, what a winner has become, and the next step."""
+
+import ast
+
+import numpy as np
+import pytest
+from screen import assert_fits_a_screen
+
+import verify_rates as vr
+from verify_rates._compare.question.problems import read_tasks
+from verify_rates._compare.question.rivals import list_rivals
+
+pytestmark = pytest.mark.slow
+
+QUICK = {"seeds": 3, "worst_case": False, "engine": "numpy", "accumulate": 1, "latency": "1s", "bandwidth": "1Gbit/s"}
+ILL_CONDITIONED = "quadratic(d=8, mu=0.02)"
+EASY = "quadratic(d=16, mu=0.3)"
+
+
+def said(result):
+    return " ".join(str(result).split())
+
+
+def advised_call(result):
+    """Return the method, the hyper-parameters and the options of the printed call."""
+    text = "\n".join(result.advice)
+    call = ast.parse(text[text.index("vr.torch_optimizer(") :], mode="eval").body
+    method, _, hyper = call.args
+    return method.value, ast.literal_eval(hyper), {option.arg: option.value.value for option in call.keywords}
+
+
+def test_a_map_says_when_momentum_beats_every_cell():
+    asked = QUICK | {"over": {"tau": [0, 2]}, "delta": 1, "problem": ILL_CONDITIONED, "compute": "10s"}
+    result, without = vr.compare("dd_ef_sgd", **asked), vr.compare("dd_ef_sgd", rivals=False, **asked)
+    assert str(result).startswith("SGD with momentum (beta = ") and advised_call(result)[0] == "sgd_momentum"
+    assert "momentum" not in str(without) and advised_call(without)[0] == "dd_ef_sgd"
+    assert result.to_frame().drop(columns=["rival_sgd_momentum", "rival_local_sgd"]).equals(without.to_frame())
+    assert_fits_a_screen(f"{result}\nWrote map.pdf.")
+
+
+def test_a_cell_does_not_fix_the_local_steps_of_a_rival():
+    frame = vr.compare("slowmo", over={"H": [1, 2]}, problem=EASY, **QUICK).to_frame()
+    (alone,) = vr.compare("local_sgd", problem=EASY, **QUICK).studies[0].points
+    assert alone.tuned_settings["H"] > 2 and list(frame["rival_local_sgd"]) == [alone.tuned] * 2
+
+
+@pytest.mark.parametrize(("problem", "has_adam"), [("network", True), ("language", True), (EASY, False)])
+def test_adam_is_a_rival_on_neural_networks(problem, has_adam):
+    (task,) = read_tasks(problem, None, None, None, [])
+    assert ("adam" in [rival.label for rival in list_rivals(task, [])]) == has_adam
+
+
+@pytest.mark.parametrize(("options", "is_momentum"), [("alpha=1", True), ("alpha=0.5", True), ("limit=5", False)])
+def test_a_winner_is_called_what_tuning_has_made_it(options, is_momentum):
+    method = f"co2(H=[1, 64], tau=0, {options})"
+    answer = said(vr.compare(["gd", method], problem=ILL_CONDITIONED, compute="10s", **QUICK))
+    name = answer.partition(" is fastest")[0]
+    assert " at H = 1" in name and name.startswith("Synchronous SGD with momentum") == is_momentum
+
+
+@pytest.mark.parametrize("method", ["dd_ef_sgd(tau=2)", "diana", "ef_sgd(compressor=scaled_sign)"])
+def test_the_printed_call_has_the_settings_of_the_winning_run(method):
+    result = vr.compare(method, problem=EASY, delta=None if "sign" in method else 0.25, **QUICK)
+    (point,) = result.studies[0].points
+    name, hyper, options = advised_call(result)
+    problem = vr.get_problem(EASY, n=4)
+    run = vr.simulate(name, problem, hyper, steps=int(point.tuned_steps), seeds=8, engine="numpy", **options)
+    x_star = problem.constants.x_star
+    assert 0.003 < np.mean((run.final["x"] - x_star) ** 2) / np.mean(x_star**2) < 0.03  # the target is 0.01
+    assert "learning rate gamma does not" in said(result)
+
+
+@pytest.mark.parametrize("predict_only", [False, True])
+def test_a_map_says_why_its_prediction_is_unreliable(predict_only):
+    rows = np.random.default_rng(0).standard_normal((24, 30)) + 1  # fewer samples than features are separable
+    problem = vr.get_problem("logistic", data=(rows, np.sign(rows[:, 0])), lam=0.002, n=2)
+    asked = QUICK | {"predict_only": predict_only, "rivals": False, "delta": 1}
+    assert "far from quadratic" in said(vr.compare("dd_ef_sgd", over={"tau": [0, 1]}, problem=problem, **asked))
+
+
+def test_the_runs_are_shown_before_any_proof(monkeypatch):
+    class ProofBegins(Exception):
+        pass
+
+    def prove(*_):
+        raise ProofBegins
+
+    shown = []
+    monkeypatch.setenv("VERIFY_RATES_PROGRESS", "1")
+    monkeypatch.setattr("verify_rates._compare.maps.tell", shown.append)
+    monkeypatch.setattr("verify_rates._compare.study.Band", prove)
+    with pytest.raises(ProofBegins):
+        vr.compare("dd_ef_sgd", over={"tau": [0, 1]}, problem=EASY, delta=1, **QUICK | {"worst_case": True})
+    assert "Delayed EF-SGD does best at" in shown[0]
