@@ -58,7 +58,7 @@ def test_a_winner_is_called_what_tuning_has_made_it(options, is_momentum):
     assert " at H = 1" in name and name.startswith("Synchronous SGD with momentum") == is_momentum
 
 
-@pytest.mark.parametrize("method", ["dd_ef_sgd(tau=2)", "diana", "ef_sgd(compressor=scaled_sign)"])
+@pytest.mark.parametrize("method", ["dd_ef_sgd(tau=2)", "ef_sgd(compressor=scaled_sign)"])
 def test_the_printed_call_has_the_settings_of_the_winning_run(method):
     result = vr.compare(method, problem=EASY, delta=None if "sign" in method else 0.25, **QUICK)
     (point,) = result.studies[0].points
@@ -68,6 +68,11 @@ def test_the_printed_call_has_the_settings_of_the_winning_run(method):
     x_star = problem.constants.x_star
     assert 0.003 < np.mean((run.final["x"] - x_star) ** 2) / np.mean(x_star**2) < 0.03  # the target is 0.01
     assert "learning rate gamma does not" in said(result)
+
+
+def test_the_printed_call_has_the_options_of_the_compressor_and_the_exchange():
+    _, hyper, options = advised_call(vr.compare("diana", problem=EASY, delta=0.25, collective="gloo", **QUICK))
+    assert hyper["alpha"] == 0.25 and options == {"compressor": "randk(k=25%, scaled=true)", "collective": "gloo"}
 
 
 @pytest.mark.parametrize("predict_only", [False, True])

@@ -122,7 +122,11 @@ def test_a_list_tunes_a_parameter_and_the_answer_says_so():
     result = runs(["heavy_ball(beta=[0, 0.3, 0.6])", "heavy_ball(beta=0.6)", "gd"], "quadratic(d=4, mu=0.02)")
     listed, fixed, _ = points(result)
     assert listed.tuned_settings == {"beta": 0.6} and listed.tuned == fixed.tuned
-    for sentence in ("tuning chose the step size and beta of", "lies at its end, as for beta = 0.6", "have momentum"):
+    for sentence in (
+        "tuning chose the learning rate and beta of",
+        "lies at its end, as for beta = 0.6",
+        "have momentum",
+    ):
         assert sentence in said(result)
 
 

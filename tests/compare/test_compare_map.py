@@ -99,7 +99,7 @@ def test_a_fast_network_is_no_merit_of_a_cell():
 def test_it_says_when_the_bound_prefers_another_cell_and_covers_other_runs():
     answer = in_one_line(made_up(study("M", (90, 100, 25, 80), bounds=(9000, 1000, 5000, 2000))))
     assert "is 10 to 200 times the simulated time. It prefers tau = 0, delta = 1, where runs take 4.00" in answer
-    assert "not about the tuned runs, whose step sizes are up to 100 times" in answer
+    assert "not about the tuned runs, whose learning rates are up to 100 times" in answer
 
 
 def test_several_methods_give_a_map_of_winners():

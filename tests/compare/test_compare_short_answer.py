@@ -195,7 +195,7 @@ def test_the_default_tasks_say_how_they_are_split():
 
 
 def test_sorted_samples_come_with_the_option_that_shuffles_them():
-    assert "shards=homogeneous deals them at random" in said(comparison(*dealt(Split.BY_LABEL, A=[5], B=[5])))
+    assert "shards=iid" in said(comparison(*dealt(Split.BY_LABEL, A=[5], B=[5])))
 
 
 @pytest.mark.parametrize(("unlike", "decides"), [(200, True), (50, False)])
@@ -210,7 +210,7 @@ def test_two_splits_say_whether_they_decide_the_winner(unlike, decides):
 def test_where_local_steps_do_not_pay_the_answer_names_the_split():
     result = vr.compare(["gd", "local_sgd"], latency="1s", bandwidth="10Gbit/s", worst_case=False, seeds=3, jobs=1)
     assert "local steps do not help" in result.studies[1].points[0].unpaid
-    assert "shards=homogeneous deals them at random" in said(result)
+    assert "shards=iid" in said(result)
     assert_fits_a_screen(str(result))
 
 
@@ -248,7 +248,7 @@ def test_the_figure_opens_the_dots_that_the_details_mark():
     figure = with_predictions([10, 20, 30, 40], [10, 20, 90, 40], prediction_failed=True).plot()
     (open_dots,) = (line for line in figure.axes[0].lines if line.get_markerfacecolor() == "white")
     assert list(open_dots.get_ydata()) == [30]
-    assert "theory is off by over 2 times" in [text.get_text() for text in figure.legends[0].get_texts()]
+    assert "prediction is off by over 2 times" in [text.get_text() for text in figure.legends[0].get_texts()]
 
 
 @pytest.mark.slow
@@ -259,7 +259,7 @@ def test_the_report_opens_with_one_figure_one_table_and_what_was_run(tmp_path):
     opening, folded = page.split("<details>", 1)
     assert (opening.count("<img"), opening.count("<table"), opening.count("Warning: raw")) == (1, 1, 1)
     assert "<tr><th>B<td>5<i>*</i><td>40<i></i>" in opening
-    for part in ("The data are 60 samples.", ACCURACY, "Latency 1 s and 2 s.", "A: step size = 0.1, B = 1 to 2."):
+    for part in ("The data are 60 samples.", ACCURACY, "Latency 1 s and 2 s.", "A: learning rate = 0.1, B = 1 to 2."):
         assert part in opening.partition("What was run")[2]
     assert "model predicts 1 of 2" in opening and re.findall(r"<td>(\d+)!", folded) == ["90"]
 

@@ -22,7 +22,7 @@ from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import COLUMNS, wrapped
 from verify_rates.solvers._specs import split_spec
 
-ON_ONE_NETWORK = "Next, compare on your own network alone, to get the winner's call of vr.torch_optimizer."
+ON_ONE_NETWORK = "Next, compare on one network, for the prices of real exchanges and a call of vr.torch_optimizer."
 
 
 def advise_on_comparison(result: Comparison, experiments: Sequence[Experiment]) -> list[str]:
@@ -41,7 +41,7 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
     """Write the lines for the settings of a study that has this one network."""
     settings, batches, gamma = tuned_values(study, study.points[0])
     choice = Choice({**settings, BATCHES: batches})
-    sentences = []
+    sentences = [prices] if (prices := experiment.costs.on_real_exchanges(link, choice)) else []
     if batches >= experiment.task.full_pass > 1:
         sentences.append(
             f"Here {batches} batches are all of a worker's data and have no noise, unlike in large training."

@@ -25,6 +25,7 @@ from verify_rates._compare.number_formats import YEAR, format_duration, format_n
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.canvas import new_figure
+from verify_rates._support.folders import without_folders
 from verify_rates._support.plain_data import no_formula
 
 if TYPE_CHECKING:
@@ -107,7 +108,7 @@ def _problem(grid: np.ndarray, result: Comparison, groups: Sequence[Sequence[Stu
 
 def problem_in_words(problem: str) -> str:
     """As ``Logistic regression on the digits``."""
-    loss, on, data = problem.partition(" on ")
+    loss, on, data = without_folders(problem).partition(" on ")
     return f"{LOSSES.get(loss, loss)}{on}{DIGITS.sub('the digits', data)}".replace("_", " ")
 
 

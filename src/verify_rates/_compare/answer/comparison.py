@@ -44,6 +44,7 @@ from verify_rates._compare.question.axes import Range
 from verify_rates._compare.question.grid import list_cells
 from verify_rates._compare.question.settings import Settings
 from verify_rates._support import views
+from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain, plain
 from verify_rates.checks._processes import optional
@@ -216,7 +217,8 @@ class Comparison(Plain):
         The gap, its runs and the exponents are in it once they have been asked for.
         """
         kind = FORMAT_OF_MAP if self.over else FORMAT
-        return plain({"format": kind, "verdict": self.verdict, "objections": self.objections, **_fields_as_data(self)})
+        data = {"format": kind, "verdict": self.verdict, "objections": self.objections, **_fields_as_data(self)}
+        return without_folders(plain(data))
 
     @classmethod
     def from_dict(cls, data: Data) -> Comparison:

@@ -23,6 +23,7 @@ from verify_rates._compare.question.settings import Setting, delay_setting, list
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.question.values import as_list, as_numbers, require_an_exchange
 from verify_rates.errors import Unsupported, UsageError, found, whole
+from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._step_inspection import words_in
@@ -298,7 +299,7 @@ def read_entry(spec: MethodSpec) -> Entry:
 
     method = get_method(name)
     _require_tunable(method)
-    if "gamma" in options:
+    if "gamma" in with_gamma(method, options):
         raise UsageError(f"compare chooses gamma itself; leave it out of {method.name}.")
 
     # Three options belong to the comparison, unless the method has a hyper-parameter of that name.

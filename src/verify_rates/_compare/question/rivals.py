@@ -10,6 +10,7 @@ from collections.abc import Sequence
 
 from verify_rates._compare.question.entries import Entry, read_entry
 from verify_rates._compare.question.task import Task
+from verify_rates.problems.families.network import Network
 from verify_rates.solvers._tensors import shapes_of
 
 # The best momentum is 0.5 on the digits and 0.8 on a9a, so the usual 0.9 alone would be a weak rival.
@@ -21,6 +22,7 @@ def list_rivals(task: Task, mapped: Sequence[Entry]) -> list[Entry]:
     """List the rivals on this task, except those that the map is about."""
     if task.allocates:  # they would seek a common minimiser, which is another task
         return []
-    rivals = map(read_entry, RIVALS_ON_NEURAL_NETWORKS if shapes_of(task.problem) else RIVALS)
+    is_neural = isinstance(task.problem, Network) or shapes_of(task.problem)
+    rivals = map(read_entry, RIVALS_ON_NEURAL_NETWORKS if is_neural else RIVALS)
     labels = {entry.label for entry in mapped}
     return [rival for rival in rivals if rival.label not in labels]

@@ -43,6 +43,9 @@ def describe_runs(experiment: Experiment, chosen: Collection[Choice]) -> Iterato
         yield f"A step of {name} takes the mean time of the graphs that it may draw, each with its slowest worker"
     yield from _describe_warm_ups(experiment, chosen)
     yield from _describe_messages(experiment)
+    has_free_ratio = experiment.messages and experiment.messages.is_tuned  # its times show what each ratio saves
+    if not has_free_ratio and (caveat := experiment.costs.message_caveat(experiment.mildest)):
+        yield f"Warning: for {name}, {caveat.removesuffix('.')}"
 
 
 def _describe_warm_ups(experiment: Experiment, chosen: Collection[Choice]) -> Iterator[str]:

@@ -9,7 +9,8 @@ from verify_rates._compare.number_formats import format_quantity
 from verify_rates._pages.experiment.calls import LINK
 from verify_rates._pages.experiment.gains import Time
 
-DEFAULT_EXCHANGE = "each exchange one transfer"  # results before 1.3.0 do not name it, and would seem to differ
+# Stored results name the defaults in the words of their release, or not at all, and would seem to differ.
+DEFAULTS = ("each exchange one transfer", "averages by an ideal server that adds", "no time for compressing")
 _COMMA = re.compile(r", (?![^(]*\))")  # outside brackets
 
 
@@ -24,5 +25,5 @@ def _phrases(time: Time, varied: str) -> list[str]:
     comparison = time.comparison
     values = comparison.fixed | {comparison.axis: time.point.value}
     link = [f"a {name} of {format_quantity(name, values[name])}" for name in LINK if name != varied]
-    network = [phrase for phrase in _COMMA.split(comparison.network) if phrase != DEFAULT_EXCHANGE]
+    network = [phrase for phrase in _COMMA.split(comparison.network) if phrase not in DEFAULTS]
     return [*network, *link, f"runs until {time.study.accuracy}"]
