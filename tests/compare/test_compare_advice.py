@@ -72,7 +72,7 @@ def test_the_printed_call_has_the_settings_of_the_winning_run(method):
 
 def test_the_printed_call_has_the_options_of_the_compressor_and_the_exchange():
     _, hyper, options = advised_call(vr.compare("diana", problem=EASY, delta=0.25, collective="gloo", **QUICK))
-    assert hyper["alpha"] == 0.25 and options == {"compressor": "randk(k=25%, scaled=true)", "collective": "gloo"}
+    assert hyper["beta"] == 0.25 and options == {"compressor": "randk(k=25%, scaled=true)", "collective": "gloo"}
 
 
 @pytest.mark.parametrize("predict_only", [False, True])
@@ -97,3 +97,18 @@ def test_the_runs_are_shown_before_any_proof(monkeypatch):
     with pytest.raises(ProofBegins):
         vr.compare("dd_ef_sgd", over={"tau": [0, 1]}, problem=EASY, delta=1, **QUICK | {"worst_case": True})
     assert "Delayed EF-SGD does best at" in shown[0]
+
+
+def test_the_printed_call_makes_an_optimiser():
+    torch = pytest.importorskip("torch")
+    name, hyper, options = advised_call(vr.compare("dd_ef_sgd(tau=0)", problem=EASY, delta=0.25, **QUICK))
+    weights = torch.nn.Parameter(torch.zeros(8))
+    optimizer = vr.torch_optimizer(name, [weights], hyper, **options)
+    weights.grad = torch.arange(8.0)
+    optimizer.step()
+    assert weights.tolist() == pytest.approx([0] * 6 + [-6 * hyper["gamma"], -7 * hyper["gamma"]])
+
+
+def test_a_method_that_the_optimiser_refuses_gets_no_call():
+    answer = said(vr.compare("fedbuff(buffer=2)", problem=EASY, **QUICK))
+    assert "has no call of vr.torch_optimizer" in answer and "model.parameters()" not in answer

@@ -20,7 +20,9 @@ from verify_rates._compare.question.settings import BATCHES, DELTA, Choice, hype
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import COLUMNS, wrapped
+from verify_rates._training.coverage import obstacle_to_training
 from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers._worker_weights import has_weights
 
 ON_ONE_NETWORK = "Next, compare on one network, for the prices of real exchanges and a call of vr.torch_optimizer."
 
@@ -46,7 +48,7 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
         sentences.append(
             f"Here {batches} batches are all of a worker's data and have no noise, unlike in large training."
         )
-    if reason := _why_no_optimiser(experiment, choice):
+    if reason := _why_no_optimiser(experiment, choice, gamma):
         sentences.append(f"{study.title} has no call of vr.torch_optimizer: {reason}.")
         call = []
     else:
@@ -55,13 +57,14 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
     return [*"\n".join(wrapped(sentence, later="  ") for sentence in sentences).splitlines(), *call]
 
 
-def _why_no_optimiser(experiment: Experiment, choice: Choice) -> str:
+def _why_no_optimiser(experiment: Experiment, choice: Choice, gamma: float) -> str:
     """Say why the optimiser could not repeat these runs; empty if it can."""
     if experiment.entry.adapts:
-        return "that keeps its staleness and its compression ratio"
-    if experiment.plan.sampled:
-        return "that samples no workers"
-    return ""
+        return "the optimiser cannot adapt its staleness and its compression ratio"
+    if experiment.plan.sampled or has_weights(experiment.task.problem):
+        return "the optimiser averages over all workers, with equal weights"
+    method = experiment.entry.method
+    return obstacle_to_training(method, method.hypers(gamma=gamma, **hyper_parameters(experiment.complete(choice))))
 
 
 def _introduce_call(experiment: Experiment, choice: Choice, problem: str) -> str:

@@ -23,6 +23,7 @@ from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.map_text import tabulate_runs
 from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.result import Basis, Pending, Point, Study
+from verify_rates._compare.answer.winners import fastest
 from verify_rates._compare.question.axes import Link
 from verify_rates._compare.question.entries import Entry, read_entry
 from verify_rates._compare.question.grid import Grid, as_axes, fix_at_cell, list_cells
@@ -177,11 +178,13 @@ class MapMaker:
 def _advise_on_winner(
     result: Comparison, studies: Sequence[Study], layers: Sequence[Sequence[_TunedCell]]
 ) -> list[str]:
-    """Write the next step for the first problem's best cell, or for the rival that beats all cells."""
+    """Write the next step for the first problem's best cell, or for a rival that is clearly faster."""
     (panel, *_), *other_problems = panels_of(result)
     if not panel.cells_with_time:
         return []
-    winner = panel.strongest_rival(panel.best) if panel.is_beaten(panel.best) else panel.leader(panel.best)
+    rival = panel.strongest_rival(panel.best)
+    is_rival_faster = fastest([panel.point_at(rival, panel.best), panel.points[panel.best]]) == (0,)
+    winner = rival if is_rival_faster else panel.leader(panel.best)
     cell = next(cells[panel.best] for study, cells in zip(studies, layers, strict=True) if study is winner)
     return advise(cell.experiment, cell.link, cell.study, names_problem=bool(other_problems))
 

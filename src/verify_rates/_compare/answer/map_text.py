@@ -129,8 +129,10 @@ def _describe_strongest_rival(panel: Panel, index: int) -> str:
         outcome = f"{format_ratio(point.tuned / panel.points[index].tuned)} times as long"
     elif fastest(pair) == (0,):
         outcome = "less than that cell, but not clearly less than every other"
+    elif is_undecided(pair):
+        outcome = f"{'less' if point.tuned < pair[1].tuned else 'more'}, but the 95 % intervals overlap"
     else:
-        outcome = "the order is undecided" if is_undecided(pair) else "a tie"
+        outcome = "a tie"
     return f"The strongest rival, {name}, needs {seconds}: {outcome}"
 
 
