@@ -46,6 +46,7 @@ class Notation:
             match node:
                 case ast.Name(ctx=ast.Store()) | ast.Subscript(ctx=ast.Store()) | ast.Expr(ast.Call()) | ast.arg():
                     self._changes[re.split(r"\W", ast.unparse(node))[0]].append(node.lineno)
+        self._changes.pop("let", None)
 
     def write(self, node: ast.expr, indices: frozenset[str] = frozenset()) -> str:
         """Return a formula, and define its names.  Raises Unexplained."""
@@ -57,7 +58,7 @@ class Notation:
 
     def _define(self, name: str) -> str:
         value, changes = self._values.get(name), self._changes[name]
-        if name in COMMON_NAMES and (not changes or name in ("let", "E")):
+        if name in COMMON_NAMES and (not changes or name == "E"):
             return ""
         match value, self._increments.get(name):
             case ast.Constant(0), ast.AugAssign(op=ast.Add(), value=term) if len(changes) == 2:
@@ -68,7 +69,7 @@ class Notation:
                     formula = self.write(value)
                     if formula == name:
                         return ""
-                    if not re.search(rf"\b{name}\b(?!\[)", formula):  # else a choice has the same name
+                    if repr(name) not in ast.unparse(value) or f"{name}[0]" in formula:  # else it names two things
                         return f"{name} = {formula}"
         if len(changes) > 1 and re.search(rf"\.grad\({name}[\[)]", self._text):
             return f"{name} denotes the iterates"
