@@ -136,7 +136,7 @@ def test_a_run_that_only_the_allowance_brings_below_its_bound_is_named(factor, h
     theorem = claim(f"{factor}*{LINEAR}*R2", squared_distance, when=("gamma*L<=1", "L>=1e6", "N>=20"), runs=[run])
     report = vr.check([theorem], jobs=1)
     assert report["rounding.1"].verdict is Verdict.CONSISTENT
-    assert ("a run measured 1.11 times the bound" in str(report)) is has_note
+    assert ("a run reached 1.11 times the bound" in str(report)) is has_note
     assert ("allowance" in report.details()) is has_note
 
 

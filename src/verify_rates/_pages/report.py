@@ -199,6 +199,8 @@ def _table(head: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 def _claim(r: Result, files: str, unfolded: bool) -> str:
     if isinstance(r, StatementResult):
+        own_file = f" --from {shlex.quote(Path(r._answer.theorem.function.__code__.co_filename).name)}"
+        files = own_file if own_file in files else files  # the others may be of other papers
         downloads = [_script(r), _replay(r, files)] if r.witness else []
         return _section(r, [write_statement(r), *downloads], unfolded or r.looks_false)
     c = r.claim
@@ -404,7 +406,7 @@ def _bars(check: Check) -> str:
     if not check.bound:
         return ""
     values = {
-        "measured": check.upper if check.relation == ">=" else check.lower,
+        "left side": check.upper if check.relation == ">=" else check.lower,
         f"claimed {check.relation}": check.bound,
     }
     top = max(map(abs, values.values())) or 1.0
@@ -469,7 +471,7 @@ def _run(check: Check) -> Figure:
     scale = "log" if min(*values, bound) > 0 else "linear"
     axis = figure.add_subplot(xlabel="step", ylabel=no_formula(measure.__name__), yscale=scale)
     axis.plot(history.steps, values, ".-", label="the run")
-    axis.axhline(check.lower, color=HTML_COLOURS[Verdict.REFUTED], label=f"measured ({recipe['take']})")
+    axis.axhline(check.lower, color=HTML_COLOURS[Verdict.REFUTED], label=f"left side ({recipe['take']})")
     axis.axhline(bound, color="black", linestyle="--", label="bound")
     axis.locator_params(axis="x", integer=True)
     axis.legend()

@@ -49,5 +49,9 @@ def write_statement(result: StatementResult) -> str:
     rows = [
         f"<dt>{label}</dt><dd>{'<br>'.join(map(escape, texts))}</dd>" for label, texts in facts.items() if any(texts)
     ]
-    picture = embedded(result.plot(), "A true O(...) would level off.") if finding.growth else ""
+    picture = (
+        embedded(result.plot(), "Left side over right side. O(...) means that this stays bounded.")
+        if finding.growth
+        else ""
+    )
     return f"<dl>{''.join(rows)}</dl>{picture}"

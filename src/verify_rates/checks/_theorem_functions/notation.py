@@ -71,7 +71,8 @@ class Notation:
                         return ""
                     if repr(name) not in ast.unparse(value) or f"{name}[0]" in formula:  # else it names two things
                         return f"{name} = {formula}"
-        if len(changes) > 1 and re.search(rf"\.grad\({name}[\[)]", self._text):
+        has_iterates = any(text.endswith("iterates") for text in self.definitions.values())  # two would look alike
+        if len(changes) > 1 and not has_iterates and re.search(rf"\.grad\({name}[\[)]", self._text):
             return f"{name} denotes the iterates"
         if name not in self._values and re.search(rf"\bfor {name} in range\(", self._text):
             return f"{name} is an index"

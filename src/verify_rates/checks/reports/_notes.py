@@ -192,7 +192,7 @@ def on_coverage(results: Sequence[Result], attacked: bool, is_brief: bool = Fals
     for result in passed:
         if (ratio := _before_allowance(result)) > VISIBLY_ABOVE:
             yield (
-                f"{result.claim.id}: a run measured {ratio:.3g} times the bound, but rounding may explain that. "
+                f"{result.claim.id}: a run reached {ratio:.3g} times the bound, but rounding may explain that. "
                 "Its measured/bound is what is left after the allowance for rounding."
             )
     consistent = [

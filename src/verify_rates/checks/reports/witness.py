@@ -187,8 +187,9 @@ def replay(witness: Point | str | Path, claim: Claim | Theorem | None = None) ->
 
 def _with_local_data(witness: Json, claim: Claim, folder: Path) -> Json:
     """A witness names its data without their folder.  They may be those of the claim's run, or lie beside it."""
-    match witness.get("point"):
-        case {"problem": {"data": data}} as point if not (isinstance(data, str) and data in datasets.EMBEDDED):
+    point: Json = witness.get("point", {})
+    match point:
+        case {"problem": {"data": data}} if not (isinstance(data, str) and data in datasets.EMBEDDED):
             problems = [plain(dict(run.get("problem", {}))) for run in claim.runs]
             local = [problem for problem in problems if without_folders(problem) == point["problem"]]
             if isinstance(data, str) and any(map(os.path.exists, paths_in(str(folder / data)))):

@@ -107,7 +107,7 @@ def _refine(value: object, choose: Choose, shrinkage: float) -> object:
     """Return the value with its chosen suspects refined, or the same object if it has none."""
     refine = partial(_refine, choose=choose, shrinkage=shrinkage)
     match value:
-        case float() | np.floating() if 0 < abs(value) <= LARGEST_GUARD:
+        case float() | np.floating() if 0 < abs(float(value)) <= LARGEST_GUARD:
             return float(value) * shrinkage if choose(f"the tiny constant {abs(value):.3g}") else value
         case str() | np.dtype() if str(value) in SHORT_FORMATS and choose(str(value)):
             return "float64"
