@@ -19,6 +19,8 @@ from verify_rates.theory._notation import units
 _FULL_LOSS = 0.01  # a share of lost datagrams from which the link, not the sender, has set the rate
 _AT_THE_CAP = 0.95  # a rate within this share of --bitrate was set by that option
 _BUFFERED = 0.02  # if the sender's mean is above the receiver's by this share, its buffer shapes the intervals
+_GROWTH = 1.5  # of the rate from the first third of a run to the last; TCP's slow start doubles it in each round trip
+_LATE = 1.25  # if the last part of a run is so much faster than its mean, the start has spoilt the mean
 _LINE = re.compile(  # a title or a time stamp may stand before it
     r"\[ *(?P<back>\*?)(?P<stream>\d+|SUM)\](?:\[(?P<role>[TR]X)-[CS]\])? +(?P<start>\d+\.\d+) *- "
     r"*(?P<end>\d+\.\d+) +sec +\S+ +\w+ +(?P<rate>\d+\.?\d*) "
@@ -113,7 +115,22 @@ def _doubts(direction: _Direction, rate: float) -> tuple[str, ...]:
         )
     if rate >= _AT_THE_CAP * direction.cap:
         return (f"{shown} is the sender's set rate (-b); it is only a lower bound.",)
-    return ()
+    return () if direction.udp else _slow_start(direction.intervals)
+
+
+def _slow_start(intervals: Sequence[Interval]) -> tuple[str, ...]:
+    """Compare the thirds of a run, as a sender on a long link writes in bursts.  Its first write fills a buffer."""
+    third = (len(intervals) - 1) // 3
+    if not third:
+        return ()
+    first, last = _mean_rate(intervals[1 : 1 + third]), _mean_rate(intervals[-third:])
+    if last <= max(_GROWTH * first, _LATE * _mean_rate(intervals)):
+        return ()
+    shown = units.with_prefix(float(f"{last:.3g}"), "bit/s")
+    return (
+        f"the rate rises to {shown} in the last third, as in TCP's slow start, so the link may be much faster; "
+        "measure longer, without the start and with several streams (iperf3 -t 60 -O 30 -P 4).",
+    )
 
 
 def _from_text(file: Text) -> list[_Direction]:

@@ -23,6 +23,7 @@ from verify_rates._support.textfiles import Text, read_text
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers._data_paths import without_options
 from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers._value_lists import split_list
 from verify_rates.theory._measurements import links, logs
 from verify_rates.theory._measurements.iperf import iperf
 from verify_rates.theory._measurements.tables import (
@@ -645,7 +646,7 @@ def _parameter(make: Callable[..., Trace], key: str, text: str) -> Any:
     """Levels are a list, counts and shares are numbers; the rest is text with its unit."""
     kind = {"seed": int, "share": float, "spread": float, **({} if make is resampled else {"length": int})}.get(key)
     if key == "levels":
-        return text.split("|")
+        return split_list(text, key)
     try:
         return kind(text) if kind else text
     except ValueError:

@@ -40,6 +40,7 @@ from verify_rates.theory._notation import units
 from verify_rates.theory._planning.accumulation import LessNoisy, batches
 from verify_rates.theory._planning.forecast import Constants, Forecast, forecast
 from verify_rates.theory._planning.local_step_ranges import RowsAt, with_hiding_lengths
+from verify_rates.theory._planning.next_step import next_step
 from verify_rates.theory._planning.options import (
     CONSTANT_DIGITS,
     NOT_TRIED,
@@ -53,6 +54,7 @@ from verify_rates.theory._planning.options import (
     _Setting,
 )
 from verify_rates.theory._planning.problems import require_plannable
+from verify_rates.theory._planning.ranges import listed_values
 from verify_rates.theory._planning.robust_settings import nearness, other_cases, to_try
 from verify_rates.theory._planning.rows import Compression, Row, baseline, built_in, joining
 from verify_rates.theory._planning.step_times import Network
@@ -60,7 +62,7 @@ from verify_rates.theory._planning.utilisation import Utilisation, utilisation
 from verify_rates.theory._timeline.arguments import LinkValue, Size
 from verify_rates.theory._timeline.exchange import spelled
 from verify_rates.theory._timeline.question import USUAL_COLLECTIVE
-from verify_rates.theory._timeline.transports import GLOO
+from verify_rates.theory._timeline.transports import GLOO, TRANSPORTS
 
 with later():  # the network's table does not wait for the prover
     from verify_rates.theory._lyapunov.long_rounds import long_bounds
@@ -172,6 +174,7 @@ def decide(
     shares = utilisation(network, grid["H"], may_overlap=any(grid["tau"]), least_batches=tried[0], places=names)
     if early:
         early(shares)
+    ending = next_step(network, shares.advice) if shares.advice else None
     name = problem if isinstance(problem, str) else problem.name
     inputs = _inputs(task, name, network, places, grid)
     inputs["B"] = list(tried)
@@ -183,14 +186,14 @@ def decide(
         options = comparison.options(rows)
         if not any(option.run or option.guarantee for option in options):
             raise UsageError(f"no option reaches {target:g}; choose a larger target or an easier problem.")
-        decision = Decision(tuple(options), inputs, (*notes, *_caveats(rows, task)), shares)
+        decision = Decision(tuple(options), inputs, (*notes, *_caveats(rows, task)), shares, next_step=ending)
         decision = replace(decision, options=tuple(comparison.with_run_of(decision.answer)))
         return comparison.with_settings(decision)
 
     if problem == PROBLEM:
         notes.append(WITHOUT_NOISE)
     if lazy:
-        return Decision._deferred(inputs, tuple(notes), shares, _progress.shown("plan")(one_thread()(prove)))
+        return Decision._deferred(inputs, tuple(notes), shares, _progress.shown("plan")(one_thread()(prove)), ending)
     return prove()
 
 
@@ -198,12 +201,13 @@ def decide(
 
 
 def _grid(over: Mapping[str, Sequence[float]]) -> dict[str, list[int]]:
+    over = listed_values(over)
     for name, values in over.items():
         if name not in GRID:
             raise nearest(name, GRID, "quantity to vary")
         low, high = RANGES[name]
         if not values or any(v not in range(low, high + 1) for v in values):
-            raise UsageError(f"{name} must be whole numbers from {low} to {high}, not {list(values)}.")
+            raise UsageError(f"{name} must be integers from {low} to {high}, not {list(values)}.")
     return {name: sorted(set(map(int, over.get(name, values)))) for name, values in GRID.items()}
 
 
@@ -269,7 +273,7 @@ def _network(
         raise UsageError(f"give the {name}, or places that have it.")
     if at_own_size(link["latency"], link["bandwidth"], lambda: units.model_bytes(size)):
         notes.append(BY_ROWS)
-    if (width := units.number_bytes(size)) != units.FLOAT_BYTES:
+    if (width := units.number_bytes(size)) != units.FLOAT_BYTES and collective not in TRANSPORTS:
         notes.append(TOP_K_VALUES.format(8 * width))
     return Network(units.seconds(compute, "compute"), link["latency"], link["bandwidth"], size, n, collective), notes
 

@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterable, Iterator
 from dataclasses import asdict, dataclass, field
 from decimal import ROUND_CEILING
 from pathlib import Path
+from textwrap import indent
 from typing import TYPE_CHECKING, NotRequired, TypedDict, Unpack
 
 from verify_rates._support import views
@@ -22,10 +23,12 @@ from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._notation.units import FLOAT_BYTES
 from verify_rates.theory._planning.layout import TIME_DIGITS, _rounded, as_html, as_text
 from verify_rates.theory._planning.layout import duration as duration
+from verify_rates.theory._planning.next_step import OUTER_IF_LATE, USUAL_OUTER, NextStep
 from verify_rates.theory._planning.rows import ROUNDED, Compression
-from verify_rates.theory._planning.step_times import TWICE_ROUNDED
 from verify_rates.theory._planning.utilisation import LARGEST_ONLY, Utilisation, in_batches, percent
 from verify_rates.theory._symbolic.vectors.hints import Hint
+from verify_rates.theory._timeline.exchange import workers_of_a_region
+from verify_rates.theory._timeline.transports import TRANSPORTS
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -58,9 +61,8 @@ PLAIN_NAMES = {
 }
 BUILT_IN = frozenset(PLAIN_NAMES)  # they join every plan
 WITH_OUTER_OPTIMISER = frozenset({"local_sgd", "diloco", "streaming_diloco", "outer_nesterov", "muloco"})
-# Outer rates and momenta for neural networks.  docs/findings/outer.md has the runs from which they come.
-USUAL_OUTER = (0.7, 0.9)
-OUTER_IF_LATE = ((0.4, 0.7), (0.2, 0.9))
+UNKNOWN_STEPS = "Nothing here says how many steps a neural network needs"
+TO_TRAIN = "To train (H suits this optimiser on any model of this size and speed; lr does not carry over):"
 
 Inputs = TypedDict(
     "Inputs",
@@ -177,7 +179,7 @@ class Option:
         if self.method not in BUILT_IN:
             return self._advice(message)
         steps = f"{self.H} step{'s' * (self.H > 1)} of {in_batches(self.B)} per exchange"
-        sent = f"the {LARGEST_ONLY} only" if message == Compression.TOP_K else f"in {message}"
+        sent = LARGEST_ONLY if message == Compression.TOP_K else f"in {message}"
         overlap = "with overlap" if self.tau else "without overlap"
         rounds = f" of {self.tau} rounds" * (self.tau > 1 and not self._is_streamed)
         return f"{self._plain_name}, {steps}, {sent}, {overlap}{rounds}"
@@ -197,7 +199,7 @@ class Option:
         return [*settings, duration(self.seconds_per_step), guarantee, gamma, duration(self.run)]
 
     def __str__(self) -> str:
-        outer = f", outer rate {self.alpha:g}, momentum {self.beta:g}" if self._has_known_outer_step else ""
+        outer = f", outer learning rate {self.alpha:g}, momentum {self.beta:g}" if self._has_known_outer_step else ""
         inner = f", {self.inner} inside" * self._has_known_outer_step
         return f"{self.kind}, H = {self.H}{self._batches}{inner}{outer}; a step takes {duration(self.seconds_per_step)}"
 
@@ -237,6 +239,7 @@ class Decision(Told):
         Each has its ``option`` and its ``nearness`` to the best guarantee.
     cases : mu and sigma2 of an easier problem, the given one and a harder one.
     compared : the number of options that were proved in all these cases.
+    next_step : the ``command`` that picks a method, and the ``optimizer`` that trains; None if there is no advice.
     """
 
     options: tuple[Option, ...]
@@ -247,16 +250,23 @@ class Decision(Told):
     to_try: tuple[_Setting, ...] = field(default_factory=tuple)
     cases: tuple[_Case, ...] = field(default_factory=tuple)
     compared: int = field(default_factory=int)
+    next_step: NextStep | None = None
 
     _shows_methods = True  # in the short answer
 
     @classmethod
     def _deferred(
-        cls, inputs: Inputs, notes: tuple[str, ...], shares: Utilisation, prove: Callable[[], Decision]
+        cls,
+        inputs: Inputs,
+        notes: tuple[str, ...],
+        shares: Utilisation,
+        prove: Callable[[], Decision],
+        ending: NextStep | None,
     ) -> Decision:
         """Return a decision that shows only the advice, and calls ``prove`` when another field is first read."""
         decision = object.__new__(cls)
         vars(decision).update(inputs=inputs, notes=notes, utilisation=shares, _prove=prove, _shows_methods=False)
+        vars(decision).update(next_step=ending)
         return decision
 
     def _complete(self) -> None:
@@ -339,6 +349,9 @@ class Decision(Told):
 
     def _of_methods(self) -> str:
         """It fills the screen below the network's part, and leaves room for an empty line and the last one."""
+        room = LINES - len(self._of_network.splitlines()) - 2
+        if self.next_step and not self._shows_methods:
+            return fitting(map("\n".join, self._endings(self.next_step)), room)
         caveats = [wrapped(caveat, later="  ") for caveat in self._caveats()]
         if not self._shows_methods:
             return "\n".join([*caveats, IN_THE_DETAILS])
@@ -346,7 +359,17 @@ class Decision(Told):
             paragraphs(self._ranking(most), caveats, gap=gap)
             for most, gap in ((MOST_RIVALS, True), *((most, False) for most in range(MOST_RIVALS, -1, -1)))
         )
-        return fitting(layouts, LINES - len(self._of_network.splitlines()) - 2)
+        return fitting(layouts, room)
+
+    def _endings(self, step: NextStep) -> Iterator[list[str]]:
+        """The next step, in ever fewer lines."""
+        caveats = [wrapped(caveat, later="  ") for caveat in (*self._notes(), step.real_prices) if caveat]
+        compare = [f"{UNKNOWN_STEPS}. Runs on a small one can pick the method:", indent(step.command, "  ")]
+        train = [TO_TRAIN, indent(step.optimizer, "  ")]
+        yield [*caveats, *self._on_overlap(), *compare, *train, IN_THE_DETAILS]
+        yield [*caveats, *self._on_overlap(), *compare, *train]
+        yield [*caveats, *compare, *train]
+        yield [*caveats, *compare]
 
     def _ranking(self, most: int) -> Iterator[str]:
         """The answer and the best setting of each other method.  Those that the user has added are dropped last."""
@@ -374,14 +397,20 @@ class Decision(Told):
             subject = "the best one" if self.answer == self.safest else f"{self.answer._in_words(self._message)},"
             if warning := " ".join(map(str.strip, self._warning(subject, "a harder problem", Option._in_words))):
                 yield warning
+        yield f"{UNKNOWN_STEPS}, so test the advice in a short training run."
+        yield from self._on_overlap()
+        if self._shows_methods:
+            yield from self._at_the_edge()
+        yield from self._notes()
+
+    def _on_overlap(self) -> Iterator[str]:
         advice = self.utilisation and self.utilisation.advice
-        yield "Nothing here says how many steps a neural network needs, so test the advice in a short training run."
         if advice and advice.overlaps:
             pairs = " or ".join(map(_outer_step, OUTER_IF_LATE))
             usual = _outer_step(USUAL_OUTER)
-            yield f"With overlap, DiLoCo can diverge at its usual outer rate/momentum {usual}; try {pairs}."
-        if self._shows_methods:
-            yield from self._at_the_edge()
+            yield f"With overlap, DiLoCo's outer learning rate/momentum {usual} can diverge; try {pairs}."
+
+    def _notes(self) -> Iterator[str]:
         minor = [TOP_K_VALUES.format(self._bits), PLACES_ARE_WORKERS]
         if not self._shows_methods:
             minor.append(WITHOUT_NOISE)
@@ -398,6 +427,8 @@ class Decision(Told):
         yield from self._rivals()
         yield ""
         yield from self._assumptions()
+        if step := self.next_step:
+            yield from filter(None, [step.real_prices, TO_TRAIN, f"  {' '.join(step.optimizer.split())}"])
 
     @property
     def _message(self) -> str:
@@ -464,7 +495,7 @@ class Decision(Told):
         listed = ", ".join(map(_outer_step, pairs))
         risk = f" With overlap, the usual {_outer_step(USUAL_OUTER)} can diverge." if is_late else ""
         yield f"{caveat}."
-        yield f"  On yours, try the outer rate/momentum {listed}.{risk}"
+        yield f"  On yours, try the outer learning rate/momentum {listed}.{risk}"
 
     def _marked(self, option: Option, cells: list[str]) -> list[str]:
         return [f"{cells[0]} {MARK}", *cells[1:]] if option == self.answer else cells
@@ -519,10 +550,12 @@ class Decision(Told):
         places = f" in {', '.join(inputs['places'])}" if "places" in inputs else ""
         averages = f"; the answer averages by {answer.collective}" if answer.collective else ""
         yield f"Network: {inputs['n']} workers{places}{averages}. Compressing takes no time."
-        if inputs["collective"] != TWICE_ROUNDED:
+        if workers_of_a_region(inputs["collective"]) > 1:
+            yield "  Quantised updates are also rounded when a region adds them, which the guarantees leave out."
+        elif inputs["collective"] not in TRANSPORTS:
             yield (
                 f"  Whole vectors go by {inputs['collective']}. "
-                f"Rounded ones go by {TWICE_ROUNDED}, an all-to-all that uses every link, also the slowest."
+                f"Quantised ones go by an all-to-all that uses every link, also the slowest."
             )
         yield from self._at_the_edge()
         yield from (f"Note: {note}" for note in self.notes)

@@ -38,11 +38,20 @@ from verify_rates.theory._planning.choice import (
     completed,
     priced_network,
 )
-from verify_rates.theory._planning.ranges import GRID, at_the_edge, delays_up_to, lengths_up_to, mildest, shares_down_to
+from verify_rates.theory._planning.ranges import (
+    GRID,
+    at_the_edge,
+    delays_up_to,
+    lengths_up_to,
+    listed_values,
+    mildest,
+    shares_down_to,
+)
 from verify_rates.theory._planning.sensitivity import Sensitivity, Values, sensitivity
 from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline.tasks.message_sizes import FLOAT_BITS
 from verify_rates.theory._timeline.tasks.rounds import LONGEST_QUEUE
+from verify_rates.theory._timeline.transports import TRANSPORTS
 from verify_rates.theory.claims import Claim, _is_about, _refuse_namesake, claims
 
 with later():
@@ -152,7 +161,7 @@ def plan(
     compressor : "topk" or "randk", of which ``k = delta*d`` entries are kept.
     over : values to try for tau, H and delta, in place of the default grid, which grows with the waits.
     collective : what carries out the averages among the n workers of the problem or the letters, as in
-        :func:`verify_rates.timeline`; by default each is one transfer, as in :func:`verify_rates.compare`.
+        :func:`verify_rates.timeline`; by default an ideal server adds, as in :func:`verify_rates.compare`.
     accumulate : the batches in each gradient, which multiply its time and divide sigma2.  By default there is one,
         and a note says what the synchronous method gains from more.
 
@@ -210,6 +219,9 @@ def plan(
     optimum = replace(best, name="optimum")
     shown = {k: list(map(float, v)) for k, v in grid.items()}
     notes = [*[BY_ROWS] * bool(link), *_changed_defaults(grid, collective, dtype_bits), *on_batches]
+    chosen = completed(method, best.hyper)
+    real_prices = priced.on_real_exchanges(lambda one: one.seconds_per_step(method, chosen), "its step")
+    notes += [real_prices] * bool(real_prices)
     sparsest = min(table, key=lambda choice: choice.bytes_share)
     made = Plan(
         method,
@@ -303,9 +315,9 @@ def _on_batches(given: int, seconds: Mapping[int, float], plain: Choice, best: C
 
 def _changed_defaults(grid: Mapping[str, Sequence[float]], collective: str | None, dtype_bits: int) -> list[str]:
     notes = []
-    if "delta" in grid and collective and "all_gather" not in collective:
+    if "delta" in grid and collective and "all_gather" not in collective and collective not in TRANSPORTS:
         notes.append("a sum of sparse messages grows on its way, so it costs more than one message.")
-    if "delta" in grid and dtype_bits != FLOAT_BITS:
+    if "delta" in grid and dtype_bits != FLOAT_BITS and collective not in TRANSPORTS:
         notes.append(f"a message has {dtype_bits}-bit values, as the model has, and not {FLOAT_BITS}-bit ones.")
     return notes
 
@@ -405,15 +417,14 @@ def _grid(method: str, claim: Claim, over: Mapping[str, Sequence[float]] | None)
                 if usable
                 else UsageError(f"{method} has nothing to vary, not {name}.")
             )
-    grid = {k: list((over or {}).get(k, GRID[k])) for k in usable}
+    grid = {k: list(listed_values(over or {}).get(k, GRID[k])) for k in usable}
     for name, values in grid.items():
         whole = name != "delta"
         low = {"tau": 0, "H": 1, "delta": 0}[name]
         good = all(math.isfinite(v) and v >= low and (v == int(v) if whole else 0 < v <= 1) for v in values)
         if not values or not good:
             raise UsageError(
-                f"{name} must be {'whole numbers of at least ' + str(low) if whole else 'numbers in (0, 1]'}, "
-                f"not {values}."
+                f"{name} must be {'integers of at least ' + str(low) if whole else 'numbers in (0, 1]'}, not {values}."
             )
     return {k: [int(v) if k != "delta" else float(v) for v in values] for k, values in grid.items()}
 

@@ -11,6 +11,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import numpy as np
 
+from verify_rates.errors import UsageError
+from verify_rates.solvers._value_lists import read_list
 from verify_rates.theory._timeline.tasks.rounds import LONGEST_QUEUE
 
 GRID: dict[str, tuple[float, ...]] = {  # these are tried on every network
@@ -63,3 +65,15 @@ def at_the_edge(grid: Mapping[str, Sequence[float]], best: Mapping[str, float], 
         end = min(values) if name == "delta" else max(values)
         if len(set(values)) > 1 and best[name] == end and limit != "compute":
             yield f"the search stops at {name} = {end:g}; a value beyond that may be faster."
+
+
+def listed_values(over: Mapping[str, Sequence[float] | str]) -> dict[str, Sequence[float]]:
+    """Return the user's values, with texts such as "1,4,16" read as lists."""
+    return {name: read_list(given, name, _number) if isinstance(given, str) else given for name, given in over.items()}
+
+
+def _number(text: str) -> float:
+    try:
+        return float(text)
+    except ValueError:
+        raise UsageError(f"the values of over must be numbers, not {text!r}.") from None

@@ -19,9 +19,10 @@ from verify_rates.theory._notation import units
 from verify_rates.theory._planning.rows import ROUNDED, Compression, Row
 from verify_rates.theory._time_complexity import step_price as prices
 from verify_rates.theory._timeline.arguments import LinkValue, Size
-from verify_rates.theory._timeline.exchange import Link, table
+from verify_rates.theory._timeline.exchange import Link, table, workers_of_a_region
 from verify_rates.theory._timeline.question import AVERAGES, USUAL_COLLECTIVE
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
+from verify_rates.theory._timeline.transports import TRANSPORTS
 
 TWICE_ROUNDED = "direct"  # every number is summed in one place, so that it is rounded only twice
 GATHER = "ring_all_gather"
@@ -49,7 +50,7 @@ class Network:
 
     def seconds_per_step(self, row: Row) -> float:
         """In the steady state.  Compressed messages are summed by the collective or all-gathered, whichever is faster.
-        Rounded numbers go by the direct collective.
+        Quantised numbers go by ``_quantised_carrier``.  A real exchange has its own rules for both.
 
         >>> from verify_rates.theory._planning.rows import baseline
         >>> Network(compute=1, latency=2, bandwidth=8, size=4, n=2).seconds_per_step(baseline())
@@ -62,14 +63,17 @@ class Network:
         return self._fastest(row)[1] if AVERAGES & set(row.words) else ""
 
     def _fastest(self, row: Row) -> tuple[float, str]:
-        if row.compression.bits:
+        is_real = self.collective in TRANSPORTS
+        if row.compression.bits and not is_real:
             plain = replace(row, compression=Compression.NONE).having(compressed=0)
             return self._of_rounded[row.compression]._fastest(plain)
         short, steps_in_one = _shortened(row)
         batches = steps_in_one * row.B
         key = replace(short, B=batches)
         if key not in self._paces:
-            carriers = {self.collective} if row.compression is Compression.NONE else {self.collective, GATHER}
+            carriers = (
+                {self.collective} if is_real or row.compression is Compression.NONE else {self.collective, GATHER}
+            )
             self._paces[key] = min((self._timed(short, batches, carrier), carrier) for carrier in carriers)
         seconds, carrier = self._paces[key]
         return seconds / steps_in_one, carrier
@@ -79,7 +83,12 @@ class Network:
         """The same network with a model that is as long as a rounded one."""
         d = math.ceil(units.model_bytes(self.size) / units.number_bytes(self.size))
         sizes = {one: get_compressor(one.compressor(d)).bits(d) / 8 for one in ROUNDED}
-        return {one: replace(self, size=size, collective=TWICE_ROUNDED) for one, size in sizes.items()}
+        return {one: replace(self, size=size, collective=self._quantised_carrier) for one, size in sizes.items()}
+
+    @property
+    def _quantised_carrier(self) -> str:
+        """Regions add their own updates first, since every pair across them would share one link."""
+        return self.collective if workers_of_a_region(self.collective) > 1 else TWICE_ROUNDED
 
     @property
     def bits(self) -> int:

@@ -26,10 +26,11 @@ from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.theory._notation import units
 from verify_rates.theory._planning.advice import Advice, Reordering, Stage, Way, mildest
 from verify_rates.theory._planning.layout import _rounded, duration
-from verify_rates.theory._planning.rows import AVERAGING, ROUNDED, Compression, _diloco, baseline
-from verify_rates.theory._planning.step_times import TWICE_ROUNDED, Network
+from verify_rates.theory._planning.rows import AVERAGING, ROUNDED, Compression, _diloco
+from verify_rates.theory._planning.step_times import Network
 from verify_rates.theory._symbolic.assumptions.sentences import listed
-from verify_rates.theory._timeline.exchange import table
+from verify_rates.theory._timeline.exchange import table, workers_of_a_region
+from verify_rates.theory._timeline.transports import TRANSPORTS
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -40,7 +41,7 @@ ALL_THE_TIME = 1 - 1e-9  # up to rounding
 MOST_COLUMNS = 5  # of shares, in the short answer
 MAX_LENGTH = 10**9  # of a round; a search for the least one ends there
 RING = "ring"
-LARGEST_ONLY = "largest 10 %"  # top-k, in plain words
+LARGEST_ONLY = "top-10 %"
 MOST_REORDERED = 8  # places; all their rings are tried
 WORTH_REORDERING = 1.25  # gain in the least bandwidth of the ring
 
@@ -283,14 +284,7 @@ def _scope(network: Network, places: Sequence[str]) -> str:
     where = f"in {listed(list(places))}" if places else f"on {network.n} workers"
     model = f"any {size} model that takes {duration(network.compute)} per batch {where}"
     holds = f"This holds for {model}, if compressing takes no time."
-    return " ".join([holds, _links_in_words(network, places), _how_averaged(network), *_other_price(network)])
-
-
-def _other_price(network: Network) -> Iterator[str]:
-    plain = baseline()
-    here = network.seconds_per_step(plain)
-    if usual := network._priced.differing_default(plain.method, plain.hyper, here):
-        yield f"A step of SGD takes {duration(here)} here, but {duration(usual)} by compare's default of one transfer."
+    return " ".join([holds, _links_in_words(network, places), _how_averaged(network)])
 
 
 def _links_in_words(network: Network, places: Sequence[str]) -> str:
@@ -311,11 +305,14 @@ def _links_in_words(network: Network, places: Sequence[str]) -> str:
 def _how_averaged(network: Network) -> str:
     """A table of links could suggest that a worker sends on all of its links at once."""
     in_turn = ", and a worker sends on one link at a time" * isinstance(network.bandwidth, np.ndarray | list | tuple)
-    if network.collective == TWICE_ROUNDED:
-        return f"Updates go directly between all pairs{in_turn}."
+    if network.collective in TRANSPORTS:
+        limit = f" Compression saves time there only below {200 / network.n:.3g} % of the bytes." * (network.n > 2)
+        return f"Updates go by {TRANSPORTS[network.collective]}{in_turn}.{limit}"
+    if (region := workers_of_a_region(network.collective)) > 1:
+        return f"Each region of {region} workers adds its updates first, and has one such link."
     way = "go round a ring" if network.collective == RING else f"use the collective {network.collective}"
     rounded = " and ".join(f"{one.bits}-bit" for one in ROUNDED if (one.bits or 0) < network.bits)
-    exception = f", but {rounded} ones go directly between all pairs{in_turn}" if rounded else ""
+    exception = f", but {rounded} ones are all-reduced between all pairs{in_turn}" if rounded else ""
     return f"Updates {way}{exception}."
 
 

@@ -186,7 +186,8 @@ class InSeconds(Plain):
         except Unsupported as why:
             yield f"no formula in seconds: not supported: {str(why).rstrip('.')}"
             return
-        yield self.line.sentence
+        is_limited = self.line.question.costs.transport and self.line.region  # long messages travel as whole vectors
+        yield f"{self.line.sentence}, for {', '.join(self.line.region)}" if is_limited else self.line.sentence
         yield from (line.removesuffix(".") for line in self.line.question.charged() if line.startswith("charged"))
         meanings = self._wording.meanings()
         yield "here " + "; ".join(f"{name} = {value:.4g} s {meanings[name]}" for name, value in self.costs.items())

@@ -270,6 +270,11 @@ def table(value: LinkValue, name: str, read: Callable[[LinkValue, str], float]) 
     if made.ndim != 2 or made.shape[0] != made.shape[1]:
         raise UsageError(f"{name} must be one value or an (n, n) table from row to column, not of shape {made.shape}.")
     off = made[~np.eye(len(made), dtype=bool)]
+    if name == "bandwidth" and np.isposinf(off).any():  # as from a place to itself
+        raise UsageError(
+            "every bandwidth between two workers must be finite and positive, so name each place once; for 4 workers "
+            "at each, add the collective 'hierarchical(per_node=4, local_latency=0.1ms, local_bandwidth=25Gbit/s)'."
+        )
     if not np.isfinite(off).all() or (off < 0).any() or (name == "bandwidth" and (off == 0).any()):
         raise UsageError(
             f"every {name} between two workers must be finite and "

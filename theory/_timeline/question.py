@@ -754,7 +754,8 @@ def _message(
     d = int(dense / model_bits)
     chosen = get_compressor(compressor_on(tensors, compressor, d) if tensors else compressor, d)
     width = model_bits if value_bits is None else whole(value_bits, "value_bits")
-    bits = message_bits(chosen, d, FLOAT_BITS if is_packed and value_bits is None else width)
+    has_full_values = is_packed and value_bits is None and chosen.name != "identity"  # as torch_optimizer packs them
+    bits = message_bits(chosen, d, FLOAT_BITS if has_full_values else width)
     if bits is None:
         raise UsageError(f"the bits of {chosen.name} depend on the data; give bytes_share instead.")
     kept = mask_entries(chosen, d)

@@ -12,12 +12,14 @@ import itertools
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from decimal import ROUND_FLOOR
 from fractions import Fraction
 from functools import cached_property
 from typing import Any
 
 import sympy as sp
 
+from verify_rates._support.significant_digits import round_towards
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.method import Method, get_method
@@ -111,7 +113,9 @@ def in_letters(method: str | Method, hyper: Mapping[str, Any], given: Mapping[st
     steps = round.counts({name: symbol(name) for name in letters}, sp.Rational)[0]
     ways = _largest(list(_ratios(round, question, least_share)), round.least)
     used = {letter.name for way in ways for letter in way.free_symbols}
-    region = [f"{name} >= {least}" for name, least in round.least.items()] + [f"0 < {SHARE} <= 1"] * (SHARE in used)
+    region = [f"{name} >= {least}" for name, least in round.least.items()]
+    if least_share and SHARE in used:
+        region.append(f"0 < {SHARE} <= {_largest_share(question, round, least_share):g}")
     whole_vector = question.costs.dense_bits / question.costs.bandwidth
     meanings = _meanings(question.costs, [whole_vector]) | {SHARE: "the share that a message keeps"}
     return TimeLineInLetters(
@@ -123,6 +127,18 @@ def in_letters(method: str | Method, hyper: Mapping[str, Any], given: Mapping[st
         notes=tuple(_notes(question, round, least_share)),
         question=question,
     )
+
+
+def _largest_share(question: Question, round: LetteredRound, least_share: Fraction) -> float:
+    """Above it, a real exchange sends whole vectors."""
+    costs = question.costs
+    sizes = [
+        costs.bits(task.load.whole) for task in round.tasks if task.load and task.load.messages and not task.load.dense
+    ]
+    if not (question.carried and costs.transport and sizes):
+        return 1
+    most = 2 * costs.dense_bits / (costs.transport.n * max(sizes)) * least_share
+    return min(1, round_towards(float(most) * (1 - 1e-9), 3, ROUND_FLOOR))  # the border itself is on the other side
 
 
 def _least_message(given: Mapping[str, Any]) -> tuple[dict[str, Any], Fraction | None]:
@@ -202,8 +218,6 @@ def _notes(question: Question, round: LetteredRound, least_share: Fraction | Non
     if entry != 1:
         yield f"with its index, an entry of a message is {float(entry):.6g} times as long as one of a whole vector."
     if question.carried and costs.transport:
-        most = 2 / (costs.transport.n * entry * max(load.messages + load.masked for load in loads))
-        yield f"from {SHARE} = {float(most):.3g} on, whole vectors are sent, and the formula does not apply."
         return
     summands = question.carried.n if question.carried and costs.sums_grow else question.workers.senders
     longest = summands * max(load.messages + load.masked for load in loads)

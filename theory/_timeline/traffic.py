@@ -186,7 +186,7 @@ def traffic(
     width = dtype_bits if value_bits is None else whole(value_bits, "value_bits")
     links = cast("TwoWay[CompressorSpec] | None", _of_each_link(compressor, d))
     message, values, made = message_of(links.uplink if links else compressor, d, words, dtype_bits, width)
-    if collective and made and value_bits is None:  # packed values have 32 bits in any model
+    if collective and made and made.name != "identity" and value_bits is None:  # packed values always have 32 bits
         message = made.bits(d)
     broadcast = message
     if links:

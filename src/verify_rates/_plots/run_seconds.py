@@ -49,7 +49,7 @@ def charged_in_words(history: History, network: object) -> str:
     if not isinstance(network, Mapping) or history.setup is None:
         return ""
     size = units.size_bytes(network.get("size", units.FLOAT_BYTES * history.setup.problem.d))
-    usual = "ring" if any(np.ndim(network.get(name, 0)) for name in ("latency", "bandwidth")) else "one transfer"
+    usual = "ring" if any(np.ndim(network.get(name, 0)) for name in ("latency", "bandwidth")) else "ideal server"
     way = network.get("collective") or ("gossip" if history.setup.topology else usual)
     return f" ({units.with_prefix(size, 'B')} model, {way.partition('(')[0]})"
 

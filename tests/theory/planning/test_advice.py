@@ -39,7 +39,7 @@ def test_a_ring_that_avoids_the_thinnest_link_is_left_alone():
     assert "The links carry at least 8 Gbit/s, with a latency of at most 10 ms." in among_four().scope
     avoided = among_four((0, 2, 2e9))
     assert "The lowest bandwidth is 2 Gbit/s, from A to C." in avoided.scope
-    assert avoided.scope.endswith("directly between all pairs, and a worker sends on one link at a time.")
+    assert avoided.scope.endswith("between all pairs, and a worker sends on one link at a time.")
     assert avoided.reordering is None and "Reordering" not in str(avoided)
 
 

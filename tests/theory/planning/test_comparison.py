@@ -238,15 +238,16 @@ def test_the_share_of_computing_on_a_ring():
 
     Rounded numbers have half a bit of scale each, and their direct sum takes 2 latencies.
 
-    With overlap, the next average may begin while the last piece of this one is in flight.
+    With overlap, the next average may begin while the last piece of this one is in flight.  The direct sum leaves
+    the link free during both of its latencies.
     """
     network = Network(compute=1, latency="50ms", bandwidth="1Gbit/s", size="1B:bf16", n=4)
     rows = {(row.message, row.overlaps): row for row in utilisation(network, [1, 16, 64]).exchanges}
     assert len(rows) == 8
-    for message, seconds in (("16 bits", 24.3), ("8 bits", 12.85), ("4 bits", 6.85)):
+    for message, seconds, free in (("16 bits", 24.3, 0.05), ("8 bits", 12.85, 0.1), ("4 bits", 6.85, 0.1)):
         waiting, overlapping = rows[message, False], rows[message, True]
         assert waiting.shares == pytest.approx([H / (H + seconds) for H in (1, 16, 64)])
-        assert overlapping.shares == pytest.approx([min(1, H / (seconds - 0.05)) for H in (1, 16, 64)])
+        assert overlapping.shares == pytest.approx([min(1, H / (seconds - free)) for H in (1, 16, 64)])
         assert (waiting.mostly_from, waiting.hidden_from) == (math.ceil(9 * seconds), None)
         assert (overlapping.mostly_from, overlapping.hidden_from) == (math.ceil(0.9 * seconds), math.ceil(seconds))
 
@@ -281,7 +282,9 @@ def test_the_detailed_plot_marks_the_answer_in_every_panel(noisy):
     assert all("convex" in axes.get_title() for axes in figure.axes[1:])
     stars = [tuple(line.get_xydata()[0]) for axes in figure.axes for line in axes.lines if line.get_gid() == "answer"]
     answer = noisy.answer
-    assert stars == [(answer.H, height) for height in (100 / answer.seconds_per_step, answer.guarantee, answer.run)]
+    assert stars == [
+        (answer.H, height) for height in (100 * (1 / answer.seconds_per_step), answer.guarantee, answer.run)
+    ]
     assert len(figure.legends[0].get_texts()) <= 6
 
 

@@ -21,7 +21,6 @@ from verify_rates._plots.data import accuracy_arguments, data_time_to_accuracy
 from verify_rates._plots.history import positions
 from verify_rates.cli import main
 from verify_rates.solvers.method import methods
-from verify_rates.theory._planning import step_times, utilisation
 
 NETWORK = {"compute": "200ms", "latency": "1s", "bandwidth": "100Mbit/s", "size": "50MB"}
 OPTIONS = [word for name, value in NETWORK.items() for word in (f"--{name}", value)]
@@ -39,7 +38,7 @@ def catalogue():
                 yield pytest.param(name, marks=pytest.mark.slow if name in ALWAYS else pytest.mark.exhaustive)
 
 
-@pytest.mark.parametrize("collective", [None, "dedicated_servers"])
+@pytest.mark.parametrize("collective", [None, "dedicated_servers", "direct"])
 @pytest.mark.parametrize("name", list(catalogue()))
 def test_a_comparison_a_plot_and_a_time_line_agree_on_a_random_network(name, collective):
     rng = np.random.default_rng(zlib.crc32(f"{name} {collective}".encode()))
@@ -82,7 +81,7 @@ def test_a_plan_its_map_a_plot_and_the_command_charge_the_download(collective, s
     ]
     assert prices == pytest.approx([seconds] * len(prices))
     assert ("every transfer of ring" if collective else "the download of 3 messages") in str(plan)
-    assert axes.get_xlabel() == f"seconds (50 MB model, {collective or 'one transfer'})"
+    assert axes.get_xlabel() == f"seconds (50 MB model, {collective or 'ideal server'})"
 
 
 @pytest.mark.slow
@@ -96,9 +95,7 @@ def test_a_plan_prices_numbers_of_any_width():
 @pytest.mark.parametrize(("latency", "is_told"), [(1, True), (0.001, False)])
 def test_a_ring_that_nobody_asked_for_is_named_if_it_doubles_the_price(latency, is_told):
     done = CliRunner().invoke(main, ["timeline", "gd", "--workers", "4", *OPTIONS, "--latency", f"{latency}s"])
-    assert ("one transfer in place of a ring, 5.2 s" in done.output) == is_told
-    scope = utilisation._scope(step_times.Network(0.2, latency, 1e8, "50MB", 4), ())
-    assert ("12.2 s here, but 5.2 s by compare's default" in scope) == is_told
+    assert ("an ideal server in place of a ring, 5.2 s" in done.output) == is_told
 
 
 @pytest.mark.slow

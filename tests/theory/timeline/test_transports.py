@@ -147,3 +147,8 @@ def test_a_method_that_compresses_both_ways_gets_no_advice_that_fails(method):
     assert "and then the server's message" in answer
     assert "--collective ring" not in answer and "--workers N" not in answer
     assert CliRunner().invoke(main, [*asked, "--collective", "direct"]).exit_code == 0
+
+
+def test_a_formula_in_delta_ends_where_whole_vectors_are_sent():
+    """Four messages with 56 bits an entry are as long as two vectors at 2/7."""
+    assert vr.timeline("ef_sgd", compressor="topk:delta", collective="gloo", **FAR).region == ("0 < delta <= 0.285",)

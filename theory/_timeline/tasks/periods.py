@@ -13,6 +13,7 @@ import math
 from typing import Any, get_type_hints
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._start_and_rounds import SENDING
 from verify_rates.solvers._step_inspection import paths_at
 from verify_rates.solvers._sums import uses_in
@@ -83,7 +84,7 @@ def constants(method: Method, hyper: Any) -> Any:
             f"the time and traffic of {method.name}: a reading shows what code computes, not what it sends; "
             "ask this of a method to which the code conforms"
         )
-    given = hyper._asdict() if hasattr(hyper, "_asdict") else dict(hyper or {})
+    given = hyper._asdict() if hasattr(hyper, "_asdict") else with_gamma(method, dict(hyper or {}))
     h = method.hypers(**({"gamma": SOME_STEP} if "gamma" in method.hyper._fields else {}) | given)
     for name, kind in get_type_hints(method.hyper).items():
         if kind is int and not isinstance(getattr(h, name), (int, float)):

@@ -20,6 +20,7 @@ from verify_rates.cli._common.quantity_options import Measured, network, network
 from verify_rates.cli._front import main
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers._value_lists import read_list
 from verify_rates.solvers.method import home, methods
 from verify_rates.theory._symbolic.vectors.hints import Hint, in_shell
 
@@ -69,10 +70,17 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
     "--accumulate",
     type=COUNT,
     metavar="B",
-    help="Batches in each gradient (default: tuned for each method; 1 with METHOD).",
+    help="Gradient accumulation steps (default: tuned for each method; 1 with METHOD).",
 )
 @click.option("--compressor", help="With METHOD: topk (the default) or randk, of which k = delta*d entries are kept.")
-@click.option("--collective", metavar="SPEC", help="What carries out an average among the n workers, as ring.")
+@click.option(
+    "--collective",
+    metavar="SPEC",
+    help=(
+        "The all-reduce: ring, direct (as torch_optimizer), gloo (PyTorch's); for regions of 4 workers, "
+        "'hierarchical(per_node=4, local_latency=0.1ms, local_bandwidth=25Gbit/s)'."
+    ),
+)
 @click.option(
     "--plot",
     type=PICTURE,
@@ -103,7 +111,7 @@ def plan(
     modules = load_all(files)
     joining = options.pop("joining")
     options = {name: value for name, value in options.items() if value is not None}
-    options["over"] = {name: [number(v, {}, name) for v in text.split("|")] for name, text in split(over).items()}
+    options["over"] = {name: read_list(text, name, partial(number, what=name)) for name, text in split(over).items()}
     if (size is None) == ("d" not in options):
         raise UsageError("say how large the model is with one of --size and --d.")
     if method is None and size is not None:
@@ -121,7 +129,8 @@ def plan(
             raise UsageError("--with, --mu, --sigma2 and --zeta2-star are for the comparison; a METHOD takes --letter.")
         if "target" not in options or "n" in options:
             raise UsageError(
-                "the plan of one method needs --target, and takes its workers from --problem or --letter n=4."
+                "the plan of one method needs --target, and takes its workers from --problem or --letter n=4; "
+                "it rests on a theorem's constants, so for a neural network leave the method out."
             )
         answer = door.plan(method, size=size, letters=hyper(letters), **options)
     if plot and isinstance(answer, Decision):
@@ -163,7 +172,7 @@ def _joining(specs: Sequence[str], modules: Sequence[ModuleType]) -> list[str]:
             continue
         needed = set(method.hyper._fields) - {*method.hyper._field_defaults, "gamma", "H"}
         if "gamma" not in method.hyper._fields:
-            say(f"note: {name} is not compared, as it has no step size gamma.")
+            say(f"note: {name} is not compared, as it has no learning rate gamma.")
         elif needed:
             say(f"note: {name} is not compared; add --with '{name}({', '.join(f'{k}=...' for k in sorted(needed))})'.")
         else:

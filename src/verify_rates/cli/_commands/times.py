@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -26,6 +27,7 @@ from verify_rates.cli._common.quantity_options import (
 )
 from verify_rates.cli._front import main
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._value_lists import split_list
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._notation.result_base import Brief
 from verify_rates.theory._symbolic.vectors.hints import in_shell
@@ -61,7 +63,9 @@ _SAMPLED = click.option("--sampled", type=COUNT, metavar="M", help="Every step d
 
 
 def _buckets(ctx: click.Context, param: click.Parameter, text: str) -> int | str | list[str]:
-    return text.split("|") if "|" in text else text if text[-1:].isalpha() else COUNT.convert(text, param, ctx)
+    if "|" in text or re.search("[A-Za-z] *,", text):  # a comma between digits may group thousands
+        return split_list(text, "buckets")
+    return text if text[-1:].isalpha() else COUNT.convert(text, param, ctx)
 
 
 def _hyper(pairs: Sequence[str]) -> dict[str, Any]:
@@ -257,7 +261,9 @@ def _note_other_price(method: str, pairs: Sequence[str], given: Mapping[str, Any
             times = [durations(time).mean for time in times] if isinstance(times, list) else durations(times).mean
         ring = Network(**{**given, "compute": times, "steps": None})
         if usual := ring.differing_default(method, _hyper(pairs), ring.seconds_at(method, _hyper(pairs))):
-            note(f"note: compare charges one transfer in place of a ring, {usual:.3g} s per step (--collective none).")
+            note(
+                f"note: compare charges an ideal server in place of a ring, {usual:.3g} s per step (--collective none)."
+            )
 
 
 def _as_in_a_plan(

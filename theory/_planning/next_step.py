@@ -1,0 +1,150 @@
+"""How a plan ends: with the comparison that picks a method, and the line that trains with DiLoCo.
+
+The advice may rest on an exchange that these do not have, such as an all-reduce in 8 bits.  So each gets the message
+and the number of local steps that keep the workers busy at its own price.
+"""
+
+from __future__ import annotations
+
+import json
+import math
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cache
+
+import numpy as np
+
+from verify_rates._support.screen import COLUMNS
+from verify_rates.solvers.method import _BuiltIn
+from verify_rates.theory._notation import units
+from verify_rates.theory._planning.advice import Advice
+from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.utilisation import ALL_THE_TIME, HALF, MOSTLY, least_length
+from verify_rates.theory._time_complexity import step_price as prices
+from verify_rates.theory._timeline.question import USUAL_COLLECTIVE
+from verify_rates.theory._timeline.symbolic_timeline import entries_of
+from verify_rates.theory._timeline.transports import DIRECT
+
+# Outer learning rates and momenta for neural networks.  docs/findings/outer.md has the runs from which they come.
+USUAL_OUTER = (0.7, 0.9)
+OUTER_IF_LATE = ((0.4, 0.7), (0.2, 0.9))
+ROUNDS = 16  # of DiLoCo set the comparison's target; with fewer, its outer momentum hardly acts
+LEAST_STEPS = 256  # compare's own budget
+MOST_LOCAL_STEPS = 64  # in the comparison; a longer round accumulates gradients, so that the runs stay short
+MOST_BATCHES = 1024  # that compare accumulates
+FORMATS = {HALF: "bf16", 2 * HALF: "fp32"}  # in which torch_optimizer sends whole vectors
+
+
+@dataclass(frozen=True)
+class NextStep:
+    """What to do with the advice.
+
+    Attributes
+    ----------
+    real_prices : a sentence on what the advice costs on real exchanges; empty if that is about the same.
+    command : the ``compare`` command that picks the method.
+    optimizer : the call of ``torch_optimizer``.
+    """
+
+    real_prices: str
+    command: str
+    optimizer: str
+
+
+def next_step(network: Network, advice: Advice) -> NextStep:
+    """For the advice on this network."""
+    entries = entries_of(network._priced.given["size"])
+    size = f"{_count(entries)}:{FORMATS[HALF if min(advice.bits, network.bits) <= HALF else 2 * HALF]}"
+    priced = network._priced.replace(size=size, collective=network.collective)
+    quantiser = f"rounded:{advice.bits}" if advice.bits < HALF else None
+
+    def price(other: prices.Network) -> float:
+        seconds = advice.seconds if other is priced else _round_seconds(other, advice, advice.batches, quantiser)
+        return seconds / advice.batches
+
+    # compare takes no table of links.  Unless the user has named an exchange, it gets the one that will train.
+    has_table = np.ndim(network.latency) or np.ndim(network.bandwidth)
+    collective = DIRECT if has_table or network.collective == USUAL_COLLECTIVE else network.collective
+    compared = priced.replace(**network.slowest_link._asdict(), collective=collective)
+    return NextStep(
+        priced.on_real_exchanges(price, "As advised, a batch"),
+        _command(compared, advice, quantiser),
+        _optimizer(size, *_busy_diloco(priced.on_transport(DIRECT), advice, quantiser)),
+    )
+
+
+def _count(entries: int) -> str:
+    return f"{entries // 10**6}M" if entries % 10**6 == 0 else str(entries)
+
+
+def _round_seconds(network: prices.Network, advice: Advice, H: int, compressor: str | None) -> float:
+    """H local steps take as long as one step with H batches."""
+    hyper = {"tau": int(advice.overlaps), "compressed": int(bool(compressor))}
+    return network.replace(compressor=compressor).with_batches(H).seconds_at(_BuiltIn("diloco"), hyper)
+
+
+def _busy_diloco(network: prices.Network, advice: Advice, quantiser: str | None) -> tuple[dict[str, float], str | None]:
+    """The hyper-parameters with the shortest round that keeps the workers busy, and the quantiser if it helps."""
+    share, compute = ALL_THE_TIME * (1 if advice.overlaps else MOSTLY), network.given["compute"]
+
+    @cache
+    def least(compressor: str | None) -> int:
+        def is_busy(H: int) -> bool:
+            return advice.batches <= H and H * compute >= share * _round_seconds(network, advice, H, compressor)
+
+        batches = _round_seconds(network, advice, 1, compressor) / compute
+        guess = batches if advice.overlaps else (batches - 1) * MOSTLY / (1 - MOSTLY)
+        return least_length(is_busy, max(advice.batches, guess)) or advice.batches
+
+    compressor = min((None, quantiser), key=least)
+    alpha, beta = OUTER_IF_LATE[0] if advice.overlaps else USUAL_OUTER
+    hyper = {"H": least(compressor), "tau": int(advice.overlaps), "alpha": alpha, "beta": beta}
+    return hyper | ({"compressed": 1} if compressor else {}), compressor
+
+
+def _command(network: prices.Network, advice: Advice, quantiser: str | None) -> str:
+    hyper, compressor = _busy_diloco(network, advice, quantiser)
+    whole = _busy_diloco(network, advice, None)[0] if compressor else hyper  # CO2 does not compress
+    given = network.given
+    batches = min(MOST_BATCHES, math.ceil(hyper["H"] / MOST_LOCAL_STEPS))
+    H = min(MOST_LOCAL_STEPS, math.ceil(hyper["H"] / batches))
+    settings = {**hyper, "H": H, **({"compressor": compressor} if compressor else {})}
+    diloco = ",".join(f"{name}={value}" for name, value in settings.items())
+    co2 = f"H={math.ceil(H * whole['H'] / hyper['H'])},alpha={OUTER_IF_LATE[0][0]}"
+    options = {
+        "problem": "network",
+        "budget": max(LEAST_STEPS, ROUNDS * H),
+        "accumulate": batches,
+        "workers": given["n"],
+        "size": given["size"],
+        "compute": f"{given['compute']:g}s",
+        "latency": f"{1000 * given['latency']:g}ms",
+        "bandwidth": units.with_prefix(given["bandwidth"], "bit/s").replace(" ", ""),
+        "collective": given["collective"],
+    }
+    methods = map(shlex.quote, [f"diloco({diloco})", f"co2({co2})", "dd_ef_sgd"])
+    flags = [f"--{name} {shlex.quote(str(value))}" for name, value in options.items()]
+    return _in_lines(["verify-rates compare", *methods, *flags], ending=" \\")
+
+
+def _optimizer(size: str, hyper: dict[str, float], compressor: str | None) -> str:
+    is_synchronous = (hyper["H"], hyper["tau"], compressor) == (1, 0, None)  # DiLoCo then has nothing to save
+    method, settings = ("adam", "}") if is_synchronous else ("diloco", f", {json.dumps(hyper)[1:]}")
+    arguments = [f'vr.torch_optimizer("{method}"', "model.parameters()", '{"gamma": lr' + settings]
+    if compressor:
+        arguments.append(f'compressor="{compressor}"')
+    elif size.endswith(FORMATS[HALF]):
+        arguments.append("wire_dtype=torch.bfloat16")
+    return _in_lines([*(f"{argument}," for argument in arguments[:-1]), f"{arguments[-1]})"])
+
+
+def _in_lines(parts: Sequence[str], ending: str = "") -> str:
+    """Code that can be pasted, and fits the screen with an indent of two.  No line ends within a part."""
+    lines = [parts[0]]
+    for part in parts[1:]:
+        if len(f"  {lines[-1]} {part}{ending}") <= COLUMNS:
+            lines[-1] += f" {part}"
+        else:
+            lines.append(f"  {part}")
+    return f"{ending}\n".join(lines)
