@@ -95,10 +95,10 @@ def test_the_class_has_the_constants_of_each_worker():
 @pytest.mark.parametrize(
     ("arguments", "reason"),
     [
-        ({"problem": "ridge(data=breast_cancer, batch=2)"}, "bounded variance"),
+        ({"problem": "svm(data=breast_cancer, lam=0, batch=2)"}, "bounded variance"),
         ({"problem": "quadratic(noise=student, tail=1.5, scale=1)"}, "bounded variance"),
-        ({"hyper": {"gamma": "1/(t+2)"}}, "gamma follows a schedule"),
-        ({"hyper": {"gamma": 2.5}}, "diverges"),
+        ({"method": "heavy_ball", "hyper": {"gamma": 0.1, "beta": "1/(t+2)"}}, "beta follows a schedule"),
+        ({"method": "heavy_ball", "hyper": {"gamma": 0.1, "beta": 1.5}}, "diverges"),
         ({"method": "ef_sgd", "compressor": "sign"}, "not contractive"),
         (
             {"method": "bi2clip_norm", "problem": "quadratic(n=1, d=2)", "hyper": {"gamma": 0.2, "high": 1}},
@@ -112,7 +112,7 @@ def test_a_failed_assumption_is_named_and_no_bound_is_drawn(arguments, reason):
     assert reason in vr.guarantee(history).why
     axes = history.plot(Figure().subplots(), guarantee=True)
     assert [line.get_label() for line in axes.lines] == ["function_gap"]
-    assert "No guarantee" in axes.get_xlabel()
+    assert "No guarantee" in axes.get_title() and axes.get_xlabel() == "step"
 
 
 def test_the_class_has_the_dimension_of_the_run():

@@ -78,12 +78,16 @@ class Recursion:
 
     def _step(self, t: int, lam: Entry, share: Entry, mixing: Entry, hyper: Hyper) -> tuple[dict[str, Form], int]:
         world = QuadraticWorld(lam=lam, share=share, mixing=mixing)
-        new = self.method.step(self._state(), world, at(hyper, t), t)
+        return self.step_in(world, at(hyper, t), t), world.calls
+
+    def step_in(self, world: QuadraticWorld, hyper: Hyper, t: int) -> dict[str, Form]:
+        """Return each coordinate of the next state as a linear form."""
+        new = self.method.step(self._state(), world, hyper, t)
         values: dict[str, Form] = {}
         for field_ in self.method.kinds:
             made = getattr(new, field_)
             values.update(zip(self._names(field_), made if isinstance(made, tuple) else (made,), strict=True))
-        return values, world.calls
+        return values
 
     def _rows(self, values: dict[str, Form], calls: int, part: str) -> tuple[Rows, Rows, Rows]:
         names, constant = (self.coordinates, STAR) if part == "mean" else (self.deviations, OFFSET)

@@ -22,6 +22,7 @@ from verify_rates.checks._base.declaration_checks import Broken, vouch
 from verify_rates.errors import whole
 from verify_rates.problems._sums.problem import Sum, as_term
 from verify_rates.problems._sums.terms import Term
+from verify_rates.problems.families.glm import Ridge, SupportVectorMachine
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers._step_inspection import check_kinds, every_word, may_need_dimension
 from verify_rates.solvers.compressors._two_way import TwoWay
@@ -33,6 +34,7 @@ from verify_rates.theory._symbolic.assumptions.inputs import CONSTANTS
 
 DIGITS = 6  # of a constant; it is rounded so that the class grows
 EIGENVALUE_ERROR = 1e-12  # of a symmetric mixing matrix, in double precision
+NOISE_MARGIN = 1 + 1e-6  # far above the rounding errors of a mean over the samples
 MAX_MU_SHARE = 1 - 1e-4  # of L; a rate with noise needs mu < L
 CONVEX = "smooth_strongly_convex"
 NONCONVEX = "smooth"
@@ -52,6 +54,7 @@ class Arguments(TypedDict, total=False):
     mu: float
     n: int
     sigma2: float
+    noise_growth: float
     zeta2_star: float | None
     zeta2_sup: float | None
     compressor: dict[str, float] | TwoWay[dict[str, float]]
@@ -72,7 +75,7 @@ class ClassOfRun:
     strongly_convex: bool
 
 
-def class_of(setup: Setup) -> ClassOfRun:
+def class_of(setup: Setup, *, noise_may_grow: bool = False) -> ClassOfRun:
     """The constants of every worker's function, of the noise, the compressor and the graph; or Unmet."""
     for name, value in setup.hyper.items():
         if isinstance(value, list):
@@ -90,13 +93,15 @@ def class_of(setup: Setup) -> ClassOfRun:
     functions = _classes_of_sum(problem) if isinstance(problem, Sum) else {"f": _class_of_workers(problem)}
     first_class, L, mu = next(iter(functions.values()))
     convex = all(get_class(name).minimiser for name, _, _ in functions.values())
-    arguments = Arguments(n=problem.n, sigma2=_variance(problem))
+    arguments = Arguments(n=problem.n)
+    arguments |= (noise_may_grow and _growing_noise(problem)) or Arguments(sigma2=_variance(problem))
     if isinstance(problem, Sum):
         arguments |= {"functions": functions, "objective": problem.objective}
     else:
         arguments |= {"functions": first_class, "L": L, "mu": mu}
     arguments |= _heterogeneity(problem, convex)
-    if arguments["sigma2"] and "grad_pair" in every_word(setup.method, setup.method.hypers(**setup.hyper)):
+    is_noisy = arguments["sigma2"] or "noise_growth" in arguments
+    if is_noisy and "grad_pair" in every_word(setup.method, setup.method.hypers(**setup.hyper)):
         raise Unmet(f"a rate with grad_pair needs the smoothness of one sample, which {problem.name} does not state")
     if "compress" in words:
         classes = [_class_of_compressor(compressor, problem.d) for compressor in _compressors_of(setup)]
@@ -163,6 +168,30 @@ def _variance(problem: Oracle) -> float:
     if sigma2 is None or math.isinf(sigma2):
         raise Unmet(f"a rate needs noise of bounded variance at every x, and {problem.name} has no such bound")
     return _up(sigma2)
+
+
+def _growing_noise(problem: Oracle) -> Arguments | None:
+    """Bound the variance of a minibatch of squared losses by ``sigma2 + M ||grad f_i(x)||^2``; None for other noise.
+
+    Each sample's loss l is convex and R-smooth, with ``R = max ||a||^2``.  Let g and g* be the worker's gradients at x
+    and x*, and ``u = g - g* - lam (x - x*)``.  By cocoercivity, and with ``K = R/max(mu, 4 lam)``,
+
+        mean ||grad l(x) - grad l(x*)||^2 <= R <u, x - x*> <= K ||g - g*||^2.
+
+    With ``S = mean ||grad l(x*)||^2``, one sample's variance is then at most
+    ``2 (sqrt(S) + sqrt(K) ||g*||)^2 + 2 K ||g||^2``.  This holds for any point x*, so its accuracy does not matter.
+    """
+    if type(problem) is not Ridge and type(problem) is not SupportVectorMachine:
+        return None
+    x_star, mu = problem.constants.x_star, problem.constants.mu_min
+    if not (problem.batch and problem.constants.sigma2_sup) or x_star is None or mu <= 0:
+        return None
+    K = problem._row_norms2.max() / max(mu, 4 * problem.lam)
+    squares = problem._row_norms2 * problem._slopes(problem.A @ x_star, problem.y, np) ** 2
+    S = np.array([squares[problem._own(i)].mean() for i in range(problem.n)])
+    deviation = np.max(np.sqrt(S) + np.sqrt(K) * np.linalg.norm(problem.grads(x_star), axis=1))
+    factor = 2 * NOISE_MARGIN / problem.batch
+    return Arguments(sigma2=_up(float(factor * deviation**2)), noise_growth=_up(float(factor * K)))
 
 
 def _heterogeneity(problem: Oracle, convex: bool) -> Arguments:

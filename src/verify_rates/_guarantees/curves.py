@@ -1,9 +1,12 @@
-"""``vr.guarantee``: the proved rate at the constants of a run, beside what the run measured.
+"""``vr.guarantee``: the proved rate at the constants of a run, beside the run's errors.
 
 ``guarantee`` finds the class of problems that the run lies in.  ``_rate`` proves a bound on the expected error for that
 class, in terms of the *start*: ``D = ||x_0 - x*||^2``, or ``F0 = f(x_0) - inf f`` without convexity.  ``_beside_runs``
 evaluates it at the ends of rounds, and repeats the runs with their seeds if a record is missing.  On request, the bound
 of a claim (a published theorem) and exact worst cases are added.  If an assumption fails, the answer says which.
+
+On least squares, ``_with_expectation`` adds the exact expected error.  If a figure would have neither that nor a useful
+bound, ``_covered`` repeats the runs at a learning rate that has one.
 """
 
 from __future__ import annotations
@@ -11,13 +14,15 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from functools import partial
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, NamedTuple, Unpack
 
 import numpy as np
 
 from verify_rates._guarantees.assumptions import ClassOfRun, Unmet, _compressors_of, class_of
 from verify_rates._guarantees.claim_bounds import MEASURES, claimed_bounds, require_comparable
+from verify_rates._guarantees.covered_run import USEFUL_SHARE, find_covered_rate, learning_rate_name, long_runs
+from verify_rates._guarantees.expectation import expected_errors, is_random_least_squares
 from verify_rates._runs import repeated
 from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
@@ -27,6 +32,7 @@ from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
 from verify_rates.solvers._worker_weights import require_equal_workers
+from verify_rates.theory._lyapunov.answers import Status
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate import rate
 from verify_rates.theory._lyapunov.rate_result import Rate
@@ -70,6 +76,8 @@ class Guarantee(Told):
     bound : (K,) inf where the rate says nothing, or where it is below what rounding lets a run show.
     claim, claimed : the id of a claim, and its bound (K,); inf where it says nothing.
     notes : what was asked for and is missing.
+    expected : (K,) on least squares, the exact expectation of ``runs``, with or without a rate; else None.  It is
+        computed in floating point, and is neither a bound nor certified.
     """
 
     history: History
@@ -85,6 +93,8 @@ class Guarantee(Told):
     claimed: np.ndarray | None = None
     worst_cases: tuple[WorstCasePoint, ...] = ()
     notes: tuple[str, ...] = ()
+    expected: np.ndarray | None = None
+    _reach: int = 0  # a figure draws the bound up to this step, even if the runs end sooner
 
     @property
     def ok(self) -> bool:
@@ -96,6 +106,18 @@ class Guarantee(Told):
         """(K,) the mean over the seeds.  It estimates what the rate bounds; a single run may lie above the bound."""
         return self.runs.mean(axis=0)
 
+    @cached_property
+    def covered(self) -> Guarantee | None:
+        """Other runs with their bound, at a learning rate for which it falls to a tenth of the initial error.
+
+        They are made on first use, as by ``plot``, if the given runs have no bound below their initial error and
+        nothing else to be compared with.  Otherwise, or if the search fails, this is None.
+        """
+        has_useful_bound = self.ok and not _stays_above_start(self.bound, self.runs)
+        if has_useful_bound or self.expected is not None or self.claim or self.worst_cases:
+            return None
+        return _covered(self.history)
+
     def plot(
         self, path: str | None = None, *, x: str = "steps", network: object = None, **style: Unpack[views._Style]
     ) -> Figure:
@@ -104,6 +126,10 @@ class Guarantee(Told):
 
     def facts(self) -> Iterator[tuple[str, str]]:
         """The start, and the last values."""
+        if self.expected is not None:
+            for k in np.flatnonzero(np.isfinite(self.expected))[-1:]:
+                values = f"{self.expected[k]:.4g} at step {self.steps[k]}; the runs' mean is {self.mean[k]:.4g}"
+                yield f"exact expectation of {'the mean ' if self.running_mean else ''}{self.measure}", values
         if self.rate is None:
             return
         yield "start", f"{self.start:g}  (the D or F0 of this run)"
@@ -117,21 +143,24 @@ class Guarantee(Told):
             yield f"worst case at step {point.steps}", f"{point.lower:.6g} to {point.upper:.6g}"
 
     def __str__(self) -> str:
+        notes = [f"  {note}" for note in self.notes]
         if self.rate is None:
-            return f"no guarantee for this run\n  {self.why}"
-        return "\n".join([str(self.rate), *(f"  {note}" for note in self.notes)])
+            expectation = [f"{name}: {text}" for name, text in self.facts()]
+            return "\n".join([*expectation, "no guarantee for this run", f"  {self.why}", *notes])
+        return "\n".join([str(self.rate), *notes])
 
     __repr__ = __str__
 
     def to_dict(self) -> dict[str, object]:
         """Plain data, without the single runs."""
+        of_expectation = () if self.expected is None else ("measure", "steps", "mean", "expected")
         if self.rate is None:
-            return {"ok": False, "why": self.why}
+            return plain({name: getattr(self, name) for name in ("ok", "why", "notes", *of_expectation)})
         names = ("ok", "start", "measure", "running_mean", "steps", "mean", "bound", "claim", "claimed", "notes")
         worst_cases = [point._asdict() for point in self.worst_cases]
-        return plain({name: getattr(self, name) for name in names} | {"worst_cases": worst_cases}) | {
-            "rate": self.rate.to_dict()
-        }
+        return plain(
+            {name: getattr(self, name) for name in (*names, *of_expectation)} | {"worst_cases": worst_cases}
+        ) | {"rate": self.rate.to_dict()}
 
 
 def guarantee(history: History, *, claim: str | Claim | None = None, worst_cases: Sequence[int] = ()) -> Guarantee:
@@ -143,6 +172,9 @@ def guarantee(history: History, *, claim: str | Claim | None = None, worst_cases
 
     Strongly convex problems get a bound on the recorded measure, or else on the distance.  Convex ones get a bound on
     the running mean of the gap, and the others on that of the squared gradient.
+
+    On ``ridge``, a linear step with minibatches or rand-k also gets its exact expected error, at any learning rate.
+    Elsewhere, if no useful bound covers the learning rate, ``covered`` and ``plot()`` find one that has such a bound.
 
     Parameters
     ----------
@@ -173,10 +205,16 @@ def guarantee(history: History, *, claim: str | Claim | None = None, worst_cases
     if claim is not None:
         require_comparable(claim, setup)
     horizons = _horizons(worst_cases, int(history.steps[-1]))
+    answer = _with_bound(history, setup, claim, horizons)
+    return _with_expectation(answer, setup) if is_random_least_squares(setup) else answer
+
+
+def _with_bound(history: History, setup: Setup, claim: Claim | None, horizons: list[int]) -> Guarantee:
     try:
-        require_equal_workers(setup.problem, "a proved bound")
-        of_run = class_of(setup)
-        proved = _rate(history, setup, of_run, claim)
+        of_run = _class_of(setup)
+        proved = _rate(setup, of_run, _forms(history, of_run, claim), rounds=max(1, int(history.rounds[-1])))
+        if not proved.ok:
+            raise Unmet(_why_no_bound(proved))
         answer = _beside_runs(history, setup, proved, of_run.start + _norm_of_start(setup, proved))
     except (Unmet, Unsupported) as why:
         return Guarantee(history, why=str(why).rstrip("."))
@@ -186,6 +224,65 @@ def guarantee(history: History, *, claim: str | Claim | None = None, worst_cases
     if claim is not None:
         answer = _with_claim(answer, setup, claim)
     return _with_worst_cases(answer, setup, of_run, horizons)
+
+
+def _class_of(setup: Setup) -> ClassOfRun:
+    require_equal_workers(setup.problem, "a proved bound")
+    return class_of(setup, noise_may_grow=True)
+
+
+def _why_no_bound(failed: Rate) -> str:
+    if failed.status is Status.DIVERGES:  # the run itself may well converge
+        return f"no bound covers these settings, since the worst case of the problem's class diverges: {failed.why}"
+    return f"{failed.status}: {failed.why}"
+
+
+def _with_expectation(answer: Guarantee, setup: Setup) -> Guarantee:
+    history = answer.history
+    measure = answer.measure or next((name for name in history.values if name in MEASURES), "distance")
+    try:
+        values = expected_errors(setup, measure, int(history.steps[-1]))
+    except (Unmet, Unsupported) as why:
+        return replace(answer, notes=(*answer.notes, f"no exact expectation: {str(why).rstrip('.')}"))
+    if answer.rate is None:
+        history, steps, runs = _errors(history, setup, measure)
+        answer = replace(answer, history=history, measure=measure, steps=steps, runs=runs, bound=steps + math.inf)
+    if answer.rate and answer.running_mean:
+        expected = _running_means(values, answer.steps, answer.rate)
+    else:
+        expected = values[answer.steps]
+    expected[expected < _resolution(history, setup, measure)] = math.nan
+    note = "the exact expectation is computed in floating point; the runs' mean may cross it"
+    return replace(answer, expected=expected, notes=(*answer.notes, note))
+
+
+def _covered(history: History) -> Guarantee | None:
+    """Return the guarantee of runs that differ from these in their learning rate and their length."""
+    if history.setup is None or (name := learning_rate_name(history.setup)) is None:
+        return None
+    given = history.setup.as_it_ran()
+
+    def setup_at(gamma: float) -> Setup:
+        return replace(given, hyper=given.hyper | {name: gamma})
+
+    try:
+        of_run = _class_of(setup_at(1.0))  # the class is the same for every constant learning rate
+        measure, take = form = _forms(history, of_run, None)[0]
+        first_step = repeated(setup_at(np.ravel(given.hyper[name])[0]), steps=1, measure=measure, every=1, seeds=1)
+        target = USEFUL_SHARE * float(first_step.values[measure][0, 0])
+        L = given.problem.constants.L_max
+        if not (0 < target < math.inf and 0 < L < math.inf):
+            return None
+        proved = find_covered_rate(lambda gamma: _rate(setup_at(gamma), of_run, [form], rounds=None), L, target)
+        if proved is None:
+            return None
+        setup = setup_at(float(proved.hyper[name]))
+        steps = max(int(proved.rounds_to(target)) * proved.steps_per_round, int(history.steps[-1]))
+        runs = long_runs(setup, history, proved, steps, every_step=take is not Take.LAST)
+        assert runs.setup is not None
+        return _beside_runs(runs, runs.setup, proved, of_run.start + _norm_of_start(setup, proved), reach=steps)
+    except (Unmet, Unsupported, UsageError):
+        return None
 
 
 def _horizons(worst_cases: Sequence[int], steps: int) -> list[int]:
@@ -209,10 +306,10 @@ def _forms(history: History, of_run: ClassOfRun, claim: Claim | None) -> list[tu
     return [(name, Take.LAST) for name in dict.fromkeys([*recorded[:1], "distance"])]
 
 
-def _rate(history: History, setup: Setup, of_run: ClassOfRun, claim: Claim | None) -> Rate:
-    rounds = max(1, int(history.rounds[-1]))
-    reason = ""
-    for measure, take in _forms(history, of_run, claim):
+def _rate(setup: Setup, of_run: ClassOfRun, forms: list[tuple[str, Take]], rounds: int | None) -> Rate:
+    """Return the first bound that is proved, or else the last failure.  A mean is made small after so many rounds."""
+    failure: Rate | str = ""
+    for measure, take in forms:
         try:
             goal = None if take is Take.LAST else rounds
             asked = partial(rate, setup.method, setup.hyper, measure=measure, take=take, rounds=goal)
@@ -220,14 +317,16 @@ def _rate(history: History, setup: Setup, of_run: ClassOfRun, claim: Claim | Non
             if norm := _norm_of_start(setup, proved):
                 proved = asked(initial_value=of_run.start + norm, **of_run.arguments)
         except (Unsupported, UsageError) as why:
-            reason = str(why)
+            failure = str(why)
             continue
         if "D" in proved.statement and Key.COPIES not in proved.statement:
             raise Unmet("its rate counts from the method's fixed point, and nothing bounds the heterogeneity at x*")
         if proved.ok:
             return proved
-        reason = f"{proved.status}: {proved.why}"
-    raise Unmet(reason)
+        failure = proved
+    if isinstance(failure, str):
+        raise Unmet(failure)
+    return failure
 
 
 def _norm_of_start(setup: Setup, proved: Rate) -> float:
@@ -243,30 +342,45 @@ def _skips_start(proved: Rate) -> bool:
     return Key.MEAN_OVER in proved.statement
 
 
-def _beside_runs(history: History, setup: Setup, proved: Rate, start: float) -> Guarantee:
+def _beside_runs(history: History, setup: Setup, proved: Rate, start: float, reach: int = 0) -> Guarantee:
     measure = proved.statement["measure"]
     running_mean = proved.statement["take"] != Take.LAST
     period = proved.steps_per_round
     last = int(history.steps[-1])
     if last < period * max(1, proved.first_round):
         raise Unmet(f"the rate begins at step {period * max(1, proved.first_round)}, and the run has only {last} steps")
-    if running_mean:
-        history = _with_records(history, setup, measure, every=1, needed=last + 1)
-        steps = np.unique(np.geomspace(1, last // period, MAX_RECORDS).round().astype(int)) * period
-        counted = history.values[measure][:, int(_skips_start(proved)) :]
-        runs = np.cumsum(counted, axis=1)[:, steps - 1] / steps
-    else:
-        rounds = last // period
-        every = period * math.ceil(rounds / MAX_RECORDS)
-        history = _with_records(history, setup, measure, every, needed=min(rounds + 1, MIN_POINTS), period=period)
-        ends = history.steps % period == 0
-        steps = history.steps[ends]
-        runs = history.values[measure][:, ends]
+    history, steps, runs = _errors(history, setup, measure, proved)
     bound = np.array([proved.bound(int(step) // period, start) for step in steps])
     unresolved = bound < _resolution(history, setup, measure)
     notes = tuple(_remarks(setup, bound, runs, unresolved, proved))
     bound[unresolved] = math.inf
-    return Guarantee(history, "", proved, start, measure, running_mean, steps, runs, bound, notes=notes)
+    return Guarantee(history, "", proved, start, measure, running_mean, steps, runs, bound, notes=notes, _reach=reach)
+
+
+def _errors(
+    history: History, setup: Setup, measure: str, proved: Rate | None = None
+) -> tuple[History, np.ndarray, np.ndarray]:
+    """Return the runs with enough records, some ends of the rate's rounds, and there the quantity that it bounds."""
+    last = int(history.steps[-1])
+    period = min(last, proved.steps_per_round) if proved else 1
+    rounds = last // period
+    if proved and proved.statement["take"] != Take.LAST:
+        history = _with_records(history, setup, measure, every=1, needed=last + 1)
+        steps = np.unique(np.geomspace(1, rounds, MAX_RECORDS).round().astype(int)) * period
+        return history, steps, _running_means(history.values[measure], steps, proved)
+    every = period * math.ceil(rounds / MAX_RECORDS)
+    history = _with_records(history, setup, measure, every, needed=min(rounds + 1, MIN_POINTS), period=period)
+    ends = history.steps % period == 0
+    return history, history.steps[ends], history.values[measure][:, ends]
+
+
+def _running_means(values: np.ndarray, steps: np.ndarray, proved: Rate) -> np.ndarray:
+    counted = values[..., int(_skips_start(proved)) :]
+    return np.cumsum(counted, axis=-1)[..., steps - 1] / steps
+
+
+def _stays_above_start(bound: np.ndarray, runs: np.ndarray) -> bool:
+    return bool(bound.min() > runs[:, 0].mean())
 
 
 def _remarks(setup: Setup, bound: np.ndarray, runs: np.ndarray, unresolved: np.ndarray, proved: Rate) -> Iterator[str]:
@@ -276,8 +390,8 @@ def _remarks(setup: Setup, bound: np.ndarray, runs: np.ndarray, unresolved: np.n
         yield "the compressor is random, so its inequality and the bound hold in expectation over its draws"
     if getattr(setup.topology, "random", False):
         yield "the graphs are drawn at random, so the bound holds in expectation over them too"
-    if bound.min() > runs[:, 0].mean():
-        yield "the bound stays above the start of the run; a smaller step size or more steps may change that"
+    if _stays_above_start(bound, runs):
+        yield "the bound stays above the start of the run; a smaller learning rate or more steps may change that"
     if unresolved.any():
         yield "the curve of the bound ends where rounding hides the run"
 

@@ -28,7 +28,7 @@ with later():  # the command line imports this file for ``check_format``
     from matplotlib import pyplot, ticker
     from matplotlib.colors import to_hex
 
-    from verify_rates._guarantees import curves
+    from verify_rates._guarantees import covered_run, curves
     from verify_rates._plots import canvas, figures, run_seconds
     from verify_rates._plots.one_axes import FigureOfOneAxes
     from verify_rates.theory._lyapunov.schedules import answer as scheduled
@@ -44,6 +44,7 @@ SPREAD = (0.05, 0.95)  # quantiles of the band under a guarantee
 MIN_RUNS_FOR_QUANTILES = 20  # fewer runs show their whole range
 ENDS_MEET_RTOL = 1e-3  # closer ends of a worst case look like one point
 SIZE = (5.5, 3.4)  # inches
+POINTS_BEYOND_RUNS = 100  # of a bound that is drawn further than its runs
 NOTE_WIDTH = 70  # characters
 
 
@@ -92,7 +93,7 @@ def on_axes(
             _draw_guarantee(axes, proved, x, network)
         canvas.save(axes.figure.figure, path, history.settings)
     if proved is not None:
-        for remark in proved.notes if proved.ok else [f"no guarantee: {proved.why}"]:
+        for remark in proved.notes if proved.ok else [f"no guarantee: {proved.why}", *proved.notes]:
             logging.getLogger("verify_rates").warning("%s.", remark)
     return cast("Figure", axes.figure)
 
@@ -135,7 +136,8 @@ def guarantee_figure(
         figure, axes = canvas.new_axes(*SIZE)
         _draw_guarantee(axes, proved, x, network)
         rate = {"rate": proved.rate.to_dict(), "start": proved.start} if proved.rate else {"no guarantee": proved.why}
-        canvas.save(figure, path, proved.history.settings | rate)
+        covered = {"covered": proved.covered.to_dict()["rate"]} if proved.covered else {}
+        canvas.save(figure, path, proved.history.settings | rate | covered)
     return figure
 
 
@@ -160,18 +162,34 @@ def _draw_runs(axes: Axes, history: History, x: str, network: object) -> None:
 
 def _draw_guarantee(axes: Axes, proved: Guarantee, x: str, network: object) -> None:
     history = proved.history
-    if proved.rate is None:
+    shown = proved.covered or proved
+    if not shown.ok and shown.expected is None:
         _draw_runs(axes, history, x, network)
         note = textwrap.fill(f"No guarantee: {proved.why}.", NOTE_WIDTH)
-        axes.set_xlabel(f"{axes.get_xlabel()}\n\n{no_formula(note)}")
+        axes.set_title(f"{axes.get_title()}\n{no_formula(note)}", fontsize="medium")
         return
-    recorded = positions(history, x, network)
-    places = np.interp(proved.steps, history.steps, recorded)
-    bound = "proved bound" if x == "steps" else "proved bound after $t$ steps"
     earlier = list(axes.get_children())
-    of_bound, of_runs = _free_colours(axes)
-    axes.plot(places, proved.bound, color=of_bound, lw=1.8, label=bound)
-    if proved.rate.floor:
+    if proved.covered:
+        statement = _draw_two_learning_rates(axes, history, proved.covered, x, network)
+    else:
+        statement = _draw_one_learning_rate(axes, proved, x, network)
+    quantity = f"${QUANTITIES[shown.measure]}$"
+    axes.set_ylabel(f"mean of {quantity} over the steps so far" if shown.running_mean else quantity)
+    axes.set_yscale("log")
+    axes.margins(x=0.01)
+    _label_x(axes, history, x, network)
+    _name_curves(axes, earlier, history, f"{_title(history)}\n{statement}")
+    axes.title.set_linespacing(1.5)
+
+
+def _draw_one_learning_rate(axes: Axes, proved: Guarantee, x: str, network: object) -> str:
+    """Draw the runs with all that is known about them, and return the statement for the title."""
+    recorded = positions(proved.history, x, network)
+    places = np.interp(proved.steps, proved.history.steps, recorded)
+    of_bound, of_runs, of_expectation, *_ = _free_colours(axes)
+    if proved.rate:
+        axes.plot(places, proved.bound, color=of_bound, lw=1.8, label=_bound_label(x))
+    if proved.rate and proved.rate.floor:
         source = "noise floor" if set(proved.rate.floor_parts) == {"sigma2"} else "floor"
         axes.axhline(proved.rate.floor, color=of_bound, lw=0.9, ls=":", label=f"its {source}")
     if proved.claimed is not None:
@@ -179,23 +197,57 @@ def _draw_guarantee(axes: Axes, proved: Guarantee, x: str, network: object) -> N
         axes.plot(places, proved.claimed, color=figures.TEAL, ls="--", marker=".", markevery=[-1], label=label)
     _draw_worst_cases(axes, proved, recorded)
     _draw_spread(axes, places, proved.runs, of_runs)
-    quantity = f"${QUANTITIES[proved.measure]}$"
-    axes.set_ylabel(f"mean of {quantity} over the steps so far" if proved.running_mean else quantity)
-    axes.set_yscale("log")
+    if proved.expected is not None:
+        axes.plot(places, proved.expected, color=of_expectation, ls="--", label="exact expectation")
     if proved.running_mean and places[0] > 0:  # a rate of order 1/k is then a straight line
         axes.set_xscale("log")
-    axes.margins(x=0.01)
-    _label_x(axes, history, x, network)
-    _name_curves(axes, earlier, history, f"{_title(history)}\n{_theorem(proved)}")
-    axes.title.set_linespacing(1.5)
+    return f"Proved:  {_theorem(proved)}" if proved.ok else "No bound was proved for these settings."
 
 
-def _free_colours(axes: Axes) -> tuple[str, str]:
-    """Choose one for a bound and one for its runs, which no curve on the axes has yet."""
+def _draw_two_learning_rates(axes: Axes, given: History, covered: Guarantee, x: str, network: object) -> str:
+    """Draw the covered runs under their bound, and the given runs beside them.  Return the statement for the title."""
+    assert covered.rate is not None and given.setup is not None
+    of_bound, of_covered, of_given, *_ = _free_colours(axes)
+    covered_rate, given_rate = _learning_rate(covered.history), _learning_rate(given)
+    places = np.interp(covered.steps, covered.history.steps, positions(covered.history, x, network))
+    axes.plot(*_whole_bound(covered, places), color=of_bound, lw=1.8, label=f"{_bound_label(x)}, {covered_rate}")
+    _draw_spread(axes, places, covered.runs, of_covered, covered_rate)
+
+    given, steps, runs = curves._errors(given, given.setup.as_it_ran(), covered.measure, covered.rate)
+    _draw_spread(axes, np.interp(steps, given.steps, positions(given, x, network)), runs, of_given, given_rate)
+    if places[-1] > 0:  # the covered runs may be a thousand times as long
+        axes.set_xscale("log", nonpositive="mask")
+    return f"Proved for {covered_rate}:  {_theorem(covered)}\nNo useful bound was found for {given_rate}."
+
+
+def _whole_bound(proved: Guarantee, places: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
+    """Return the bound's curve.  If the runs were cut short, it goes on at their mean cost of a step."""
+    assert proved.rate is not None
+    period, last = proved.rate.steps_per_round, proved.steps[-1]
+    if proved._reach < last + period:
+        return places, proved.bound
+    rounds = np.geomspace(last / period, proved._reach / period, POINTS_BEYOND_RUNS).round()
+    later = [proved.rate.bound(int(k), proved.start) for k in rounds]
+    return np.append(places, rounds * period * places[-1] / last), np.append(proved.bound, later)
+
+
+def _bound_label(x: str) -> str:
+    return "proved bound" if x == "steps" else "proved bound after $t$ steps"
+
+
+def _learning_rate(history: History) -> str:
+    assert history.setup is not None
+    name = str(covered_run.learning_rate_name(history.setup))
+    value = history.setup.hyper[name]
+    symbol = r"$\gamma$" if name == "gamma" else name
+    return f"{symbol} = {value[0]:.3g} to {value[-1]:.3g}" if isinstance(value, list) else f"{symbol} = {value:.3g}"
+
+
+def _free_colours(axes: Axes) -> list[str]:
+    """Return the palette, beginning with the colours that no curve on the axes has yet."""
     used = [to_hex(line.get_color()) for line in axes.lines]
     palette = dict.fromkeys([figures.ORANGE, figures.BLUE, figures.MAGENTA, figures.CYAN, *reversed(figures._COLOURS)])
-    first, second, *_ = sorted(palette, key=lambda colour: used.count(to_hex(colour)))
-    return first, second
+    return sorted(palette, key=lambda colour: used.count(to_hex(colour)))
 
 
 def _method_title(history: History) -> str:
@@ -221,15 +273,16 @@ def _name_curves(axes: Axes, earlier: Sequence[Artist], history: History, title:
     axes.legend()
 
 
-def _draw_spread(axes: Axes, places: np.ndarray, runs: np.ndarray, colour: str) -> None:
-    if (runs == runs[0]).all():
-        axes.plot(places, runs[0], color=colour, label="run")
+def _draw_spread(axes: Axes, places: np.ndarray, runs: np.ndarray, colour: str, setting: str = "") -> None:
+    suffix = f", {setting}" if setting else ""
+    if len(runs) == 1 or (runs == runs[0]).all():
+        axes.plot(places, runs[0], color=colour, label=f"run{suffix}")
         return
     many = len(runs) >= MIN_RUNS_FOR_QUANTILES
     low, high = np.quantile(runs, SPREAD if many else (0, 1), axis=0)
     band = f"{SPREAD[1] - SPREAD[0]:.0%} of the runs" if many else "range of the runs"
-    axes.plot(places, runs.mean(axis=0), color=colour, label=f"mean of {len(runs)} runs")
-    axes.fill_between(places, low, high, color=colour, alpha=0.2, lw=0, label=band)
+    axes.plot(places, runs.mean(axis=0), color=colour, label=f"mean of {len(runs)} runs{suffix}")
+    axes.fill_between(places, low, high, color=colour, alpha=0.2, lw=0, label=None if setting else band)
 
 
 def _draw_worst_cases(axes: Axes, proved: Guarantee, recorded: np.ndarray) -> None:
@@ -247,7 +300,7 @@ def _theorem(proved: Guarantee) -> str:
     expected = rf"$\mathbb{{E}}\,{QUANTITIES[proved.measure]}$"
     left = f"mean so far of {expected}" if proved.running_mean else expected
     when = ", after whole rounds" if proved.rate.steps_per_round > 1 else ""
-    return rf"Proved:  {left} $\leq$ {_formula(proved)}{when}"
+    return rf"{left} $\leq$ {_formula(proved)}{when}"
 
 
 def _formula(proved: Guarantee) -> str:

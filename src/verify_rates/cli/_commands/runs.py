@@ -43,6 +43,7 @@ if TYPE_CHECKING:
 with later():
     import numpy as np
 
+    from verify_rates._guarantees.covered_run import learning_rate_name
     from verify_rates.theory.claims import claims
 
 RECORDS_SHOWN, FEW_RECORDS = 12, 6
@@ -70,7 +71,7 @@ NO_GUARANTEE = 4
 @click.option("--topology", help="A graph for gossip, as ring or 'torus(rows=2)'.")
 @click.option("--workers", type=COUNT, help="Number of workers n.")
 @click.option("--sampled", type=COUNT, metavar="M", help="Every step draws M of the workers to take part.")
-@click.option("--delays", metavar="any", help="Draw the delay of every step uniformly from 0 to tau.")
+@click.option("--delays", metavar="any", help="Draw the delay (staleness) of every step uniformly from 0 to tau.")
 @click.option("--steps", type=COUNT, required=True, help="Steps T.")
 @click.option(
     "--until",
@@ -99,12 +100,15 @@ NO_GUARANTEE = 4
 @click.option("--jobs", type=COUNT, help="Threads (default: all processors).")
 @click.option("--plot", type=PICTURE, metavar="FILE", help="Draw the runs (png, pdf or svg).")
 @click.option(
-    "--guarantee", is_flag=True, help="Prove a rate at the problem's own constants, and show it above the runs."
+    "--guarantee",
+    is_flag=True,
+    help="Prove a convergence rate at the problem's own constants. On ridge, also compute the exact expected error. "
+    "If no bound covers the learning rate, --plot adds runs at one that has a bound.",
 )
 @click.option("--claim", metavar="ID", help="Also show the bound of this claim.")
 @click.option("--worst-cases", metavar="STEPS", help="Also show the exact worst case after these steps, as 1,2,4.")
 @click.option("--x", type=click.Choice(list(X_LABELS)), help="The x axis of the plot (default: steps).")
-@click.option("--compute", type=Measured("slowest"), help="Time of one gradient, for an axis of seconds.")
+@click.option("--compute", type=Measured("slowest"), help="Time of one gradient, for simulated wall-clock time.")
 @click.option("--latency", type=Measured("latency"), help="Latency of the network, likewise.")
 @click.option("--bandwidth", type=Measured("bandwidth"), help="Bandwidth of the network, likewise.")
 @FROM
@@ -123,7 +127,7 @@ def simulate(
     Values may use the problem's constants L, L_max, mu, mu_min and n. A schedule is a formula in t, as
     gamma='1/(L*(t+1))', or a list, as gamma='[0.2, 0.1]'.
 
-    With --guarantee, exits with 4 if an assumption fails or no rate is found.
+    With --guarantee, exits with 4 if an assumption fails or no bound is found for the given learning rate.
     """
     modules = load_all(files)
     details = given.pop("details")
@@ -147,10 +151,16 @@ def simulate(
             proved.plot(plot, x=x, network=network)
         else:
             draw_history(history, plot, x, network)
+    covered = proved.covered if proved and plot else None
     if as_json:
-        print_json(history.to_dict() | ({"guarantee": proved.to_dict()} if proved else {}))
+        bounds = {"guarantee": proved, "covered": covered}
+        print_json(history.to_dict() | {name: bound.to_dict() for name, bound in bounds.items() if bound})
     elif details:
         _print_answer(history, proved)
+        if covered:
+            click.echo(in_shell(f"\nThe figure also has runs at another learning rate, under this bound:\n{covered}"))
+    elif covered:
+        print_short(_short_with_covered(history, covered))
     else:
         print_short(_short_with_bound(history, proved) if proved else _short(history))
     if "not_compiled" in history.settings:
@@ -160,7 +170,7 @@ def simulate(
     if history.growing.any():
         say(
             f"warning: {history.growing.sum()} of {len(history.growing)} runs diverged: {_how_it_diverged(history)}. "
-            "Try a smaller step size."
+            "Try a smaller learning rate."
         )
     return NO_GUARANTEE if proved and not proved.ok else 0
 
@@ -228,6 +238,19 @@ def _short_with_bound(history: History, proved: Guarantee) -> str:
     facts = [f"{name}: {text}" for name, text in proved.facts()]
     of_the_run = in_columns(in_shell("\n".join([*proved.notes, *facts, history.summary])))
     return f"{proved.rate._short(ROOM - len(of_the_run.splitlines()))}\n{of_the_run}"
+
+
+def _short_with_covered(history: History, covered: Guarantee) -> str:
+    assert covered.rate is not None and history.setup is not None
+    name = str(learning_rate_name(history.setup))
+    opening = [
+        "No useful bound was found for this run's learning rate.",
+        history.summary,
+        f"The figure adds runs at {name} = {covered.rate.hyper[name]:g}, for which this is proved:",
+    ]
+    before = in_columns("\n".join(opening))
+    after = in_columns("\n".join(f"{name}: {text}" for name, text in covered.facts()))
+    return "\n".join([before, covered.rate._short(ROOM - len(before.splitlines()) - len(after.splitlines())), after])
 
 
 def _progress(share: float) -> None:

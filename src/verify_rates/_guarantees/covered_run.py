@@ -1,0 +1,101 @@
+"""Find a learning rate with a useful bound, and run the method with it.
+
+A tuned learning rate is often a hundred times what any bound covers.  ``find_covered_rate`` goes down the round values
+5, 2, 1, 0.5, ... and takes the one whose bound reaches the target soonest.  Those that are too large cost little, since
+a quadratic on which they diverge is found at once.  The covered run is then long, so ``long_runs`` limits its work.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import replace
+
+import numpy as np
+
+from verify_rates._runs import repeated
+from verify_rates._support.progress import doing
+from verify_rates.problems.base import Family
+from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._engine.preparation import MAX_RECORDS
+from verify_rates.theory._lyapunov.answers import Status
+from verify_rates.theory._lyapunov.rate_result import Rate
+
+USEFUL_SHARE = 0.1  # a useful bound falls to this share of the initial error
+DECADES = 8  # below 1/L; a smaller learning rate would not move the run
+MAX_PROOFS = 6  # each takes a second or more
+SKIP_AFTER_FAILURE = 0.3  # of the learning rate: the next round value seldom has a proof either
+MAX_WORK = 6e10  # entries of samples that the covered runs read: about ten seconds
+COMPILED_STEP, INTERPRETED_STEP = 5e4, 1e6  # the overhead of a step, in that unit
+ZOOM = 20  # the first part of a long run gets so many times denser records, for a logarithmic axis
+
+
+def learning_rate_name(setup: Setup) -> str | None:
+    return next((name for name in ("lr", "gamma") if name in setup.hyper), None)
+
+
+def find_covered_rate(prove: Callable[[float], Rate], L: float, target: float) -> Rate | None:
+    """Return the bound that reaches the target in the fewest rounds, among those at round learning rates."""
+    largest = 2 / L
+    top = math.floor(math.log10(largest))
+    best = None
+    proofs = 0
+    for gamma in (float(f"{digit}e{top - decade}") for decade in range(DECADES + 1) for digit in (5, 2, 1)):
+        if gamma > largest or proofs == MAX_PROOFS:
+            continue
+        doing(f"looking for a bound at the learning rate {gamma:g}")
+        proved = prove(gamma)
+        if best and proved.rounds_to(target) >= best.rounds_to(target):
+            break
+        if proved.status is Status.DIVERGES:
+            continue
+        proofs += 1
+        if math.isfinite(proved.rounds_to(target)):
+            best = proved
+        elif proved.ok and proved.floor:  # a floor seldom falls faster than gamma^2
+            largest = gamma * math.sqrt(target / proved.floor)
+        else:
+            largest = gamma * SKIP_AFTER_FAILURE
+    return best
+
+
+def long_runs(setup: Setup, like: History, proved: Rate, steps: int, every_step: bool) -> History:
+    """Run for so many steps with the seeds of ``like``.  Beyond the limit of work, drop seeds first, and then steps."""
+    period, measure = proved.steps_per_round, proved.statement["measure"]
+    affordable = max(int(MAX_WORK / _work_of_step(setup, like, every_step)), period * max(1, proved.first_round))
+    seeds = like.settings["trials"][: max(1, affordable // steps)]
+
+    def record(rounds: int) -> History:
+        stride = math.ceil(rounds / MAX_RECORDS)
+        every = 1 if every_step else period * stride
+        runs = repeated(setup, steps=rounds * period, measure=measure, every=every, seeds=seeds)
+        return runs if every_step or stride == 1 else _joined(record(rounds // ZOOM), runs)
+
+    doing("running at the learning rate that the bound covers")
+    return record(min(steps, affordable) // period)
+
+
+def _work_of_step(setup: Setup, like: History, every_step: bool) -> float:
+    problem = setup.problem
+    all_rows = getattr(problem, "offsets", [problem.n * problem.d])[-1]  # without data, those of a Hessian
+    batch = getattr(problem, "batch", None)
+    rows = (problem.n * batch if batch else all_rows) + (all_rows if every_step else 0)
+    may_compile = setup.options["engine"] in ("auto", "numba") and like.settings["dtype"] == "float64"
+    is_compiled = may_compile and isinstance(problem, Family) and "not_compiled" not in like.settings
+    return rows * problem.d + (COMPILED_STEP if is_compiled else INTERPRETED_STEP)
+
+
+def _joined(head: History, whole: History) -> History:
+    """Return the whole runs, with the denser records of their first part."""
+    later = whole.steps > head.steps[-1]
+
+    def join(early: np.ndarray, late: np.ndarray) -> np.ndarray:
+        return np.concatenate([early, late[..., later]], axis=-1)
+
+    return replace(
+        whole,
+        steps=join(head.steps, whole.steps),
+        rounds=join(head.rounds, whole.rounds),
+        bits=join(head.bits, whole.bits),
+        values={name: join(head.values[name], values) for name, values in whole.values.items()},
+    )

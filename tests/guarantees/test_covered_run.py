@@ -1,0 +1,82 @@
+"""A run whose learning rate has no useful bound is drawn beside runs that have one."""
+
+import json
+
+import numpy as np
+import pytest
+from click.testing import CliRunner
+from matplotlib.figure import Figure
+
+import verify_rates as vr
+from verify_rates._guarantees import covered_run
+from verify_rates.cli import main
+
+pytestmark = pytest.mark.slow
+PROBLEM = "logistic(data=breast_cancer, n=2, lam=0.02, batch=16)"
+
+
+def run(gamma, problem=PROBLEM, **options):
+    return vr.simulate("gd", problem, {"gamma": gamma}, steps=30, seeds=2, engine="numpy", **options)
+
+
+@pytest.fixture(scope="module")
+def tuned():
+    options = {"compressor": "topk:6", "measures": "distance", "engine": "numpy"}
+    return vr.simulate("ef_sgd", PROBLEM, {"gamma": 4}, steps=60, seeds=2, **options)
+
+
+def test_a_converging_run_gets_three_curves_and_a_plain_axis(tuned):
+    errors = tuned.values["distance"].mean(axis=0)
+    assert errors[-1] < 0.05 * errors[0]
+    axes = tuned.plot(Figure().subplots(), guarantee=True)
+    bound, covered, given = axes.lines
+    assert axes.get_xlabel() == "step" and "diverges" not in axes.get_title()
+    assert given.get_label().endswith("= 4") and given.get_ydata() == pytest.approx(errors)
+    assert bound.get_label().split("=")[1] == covered.get_label().split("=")[1] != " 4"
+    assert (covered.get_ydata() <= bound.get_ydata()).all() and bound.get_ydata()[-1] <= 0.1 * errors[0]
+    assert tuned.plot(Figure().subplots(), guarantee=True, title="").get_title() == ""
+
+
+def test_the_covered_runs_are_those_of_the_proved_learning_rate(tuned, monkeypatch):
+    monkeypatch.setattr(covered_run, "MAX_RECORDS", 25)
+    answer = vr.guarantee(tuned)
+    covered = answer.covered
+    assert not answer.ok and len(set(np.diff(covered.steps))) > 1
+    options = {"compressor": "topk:6", "measures": "distance", "engine": "numpy", "every": 1, "seeds": 2}
+    again = vr.simulate("ef_sgd", PROBLEM, covered.rate.hyper, steps=covered.steps[-1], **options)
+    assert covered.runs == pytest.approx(again.values["distance"][:, covered.steps])
+
+
+@pytest.mark.parametrize(
+    ("gamma", "problem"),
+    [
+        (1.5, "quadratic(n=1, sigma2=1, mu=0.5)"),  # its bound lies above the initial error
+        ("1/(t+1)", "quadratic(sigma2=0.1)"),
+        (30, "nonconvex_logistic(data=breast_cancer, n=2, batch=64)"),
+    ],
+)
+def test_other_runs_without_a_useful_bound(gamma, problem):
+    answer = vr.guarantee(run(gamma, problem))
+    bound, _, given = answer.plot(x="bits").axes[0].lines
+    assert bound.get_ydata()[-1] <= 0.1 * given.get_ydata()[0]
+
+
+def test_the_bound_goes_on_where_the_runs_would_cost_too_much(monkeypatch):
+    monkeypatch.setattr(covered_run, "MAX_WORK", 5 * covered_run.INTERPRETED_STEP)
+    answer = vr.guarantee(run(30, measures="distance"))
+    bound, covered, _ = answer.plot().axes[0].lines
+    step, value = bound.get_xydata()[-1]
+    assert covered.get_xdata()[-1] <= 5 < step
+    assert value == answer.covered.rate.bound(round(step))
+
+
+def test_a_useful_bound_needs_no_other_run():
+    assert vr.guarantee(run(1, measures="distance")).covered is None
+
+
+def test_the_command_still_reports_that_the_given_run_has_no_guarantee(tmp_path):
+    job = ["simulate", "gd", "lr=3", "--steps", "9", "--guarantee", "--plot", str(tmp_path / "bound.png")]
+    done = CliRunner().invoke(main, job)
+    assert done.exit_code == 4 and done.stdout.startswith("No useful bound")
+    data = json.loads(CliRunner().invoke(main, [*job, "--json"]).stdout)
+    assert data["covered"]["ok"] and not data["guarantee"]["ok"]
