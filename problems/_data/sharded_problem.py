@@ -52,7 +52,7 @@ class Sharded(Family):
     n : workers, at most the number of samples; None: one for each client of the data, or 10.
     lam : weight of the regulariser, at least 0.
     batch : samples a gradient, drawn with replacement from the worker's own; None: all.
-    shards : how workers get samples: homogeneous (shuffled), label (sorted by label), dirichlet,
+    shards : how workers get samples: iid or homogeneous (shuffled), the non-IID label (sorted by label) or dirichlet,
         copies (everybody has all), or client; None: client if the data have enough clients, else homogeneous
         (label for network).
     alpha : parameter of dirichlet shards.  A small value gives each worker mostly one label.
@@ -104,7 +104,7 @@ class Sharded(Family):
         self.lam = number("lam", self.lam, 0)
         self.seed = number("seed", self.seed, 0, whole=True)
         self.alpha = number("alpha", self.alpha, 0, strict=True)
-        choice("shards", self.shards, (*SHARDS, "client"))
+        choice("shards", self.shards, (*SHARDS, "client", "iid"))
         found: Dataset = vars(self).pop("_source")  # only the dealt copy stays
         if self.sha256 not in ("", found.sha256):
             raise UsageError(

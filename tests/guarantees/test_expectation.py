@@ -131,13 +131,22 @@ def test_a_failed_premise_is_named(arguments, reason):
 @pytest.mark.slow
 @pytest.mark.parametrize("noise", ["batch=2", "sigma2=3"])
 def test_a_learning_rate_without_a_bound_gets_the_curve_of_its_runs(noise):
-    answer = vr.guarantee(run("dd_ef_sgd", noise, {"gamma": 0.8, "tau": 1}, 12, compressor="randk:10", seeds=100))
+    answer = vr.guarantee(run("dd_ef_sgd", noise, {"gamma": 1.2, "tau": 1}, 12, compressor="randk:10", seeds=100))
     assert not answer.ok and np.isinf(answer.bound).all() and answer.covered is None
     error = STANDARD_ERRORS * answer.runs.std(axis=0) / np.sqrt(len(answer.runs))
     assert (abs(answer.mean - answer.expected) <= error + ROUNDING).all()
     assert str(answer).startswith("exact expectation of function_gap")
     assert answer.to_dict()["expected"] == answer.expected.tolist()
     assert [line.get_label() for line in answer.plot().axes[0].lines] == ["mean of 100 runs", "exact expectation"]
+
+
+@pytest.mark.slow
+def test_the_curve_ends_before_rounding_makes_it_level_off():
+    problem = vr.get_problem("ridge", data=Outcomes([4, 5], d=2).clients, lam=1)
+    options = {"compressor": "randk(k=1, scaled=true)", "measures": "distance", "engine": "numpy"}
+    expected = vr.guarantee(vr.simulate("diana", problem, {"gamma": 0.2}, steps=150, **options)).expected
+    shown = expected[~np.isnan(expected)]
+    assert np.isnan(expected[-1]) and shown[-1] < 0.9 * shown[-2] < 1e-8
 
 
 @pytest.mark.slow

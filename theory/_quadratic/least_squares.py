@@ -170,19 +170,21 @@ class LeastSquaresMoments:
         covariance: np.ndarray,
     ) -> None:
         """Fill these slots in place.  Each is an affine map of its argument, plus an error that is uncorrelated."""
-        for slot, row, worker in zip(slots, rows, workers, strict=False):  # a shared draw has one slot
+        first = slots.start
+        crosses = np.tensordot(rows[: len(slots), :first], covariance[:first], 1)  # of each argument with all slots
+        for slot, row, cross, worker in zip(slots, rows, crosses, workers, strict=False):  # a shared draw has one slot
+            cross[:, first:slot] = (row @ covariance[first:slot]).transpose(2, 0, 1)  # with the earlier workers' draws
             centre = row @ mean
-            cross = np.tensordot(row[:slot], covariance[:slot], 1)  # of the argument with all slots, (d, slots, d)
             own = row @ cross
             if draw.is_gradient:
                 mean[slot] = worker.loss_gradient(centre) + worker.lam * centre
-                cross = np.tensordot(worker.hessian, cross, 1)
+                cross[:] = np.tensordot(worker.hessian, cross, 1)
                 cross[:, slot] = worker.hessian @ own @ worker.hessian + worker.noise(centre, own)
             else:
                 compressor = self._downlink if draw.is_shared else self._uplink
                 gain, error = _rand_k(compressor, own + np.outer(centre, centre))
                 mean[slot] = gain * centre
-                cross *= gain
+                cross[:] = gain * cross
                 cross[:, slot] = gain**2 * own + error
             covariance[slot] = cross
             covariance[:, :, slot] = cross.transpose(1, 2, 0)

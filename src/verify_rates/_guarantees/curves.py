@@ -49,6 +49,9 @@ with later():
 
 MIN_POINTS = 20  # a history with fewer records at the ends of rounds is run again
 RESOLUTION = 100  # a bound is compared with runs down to this multiple of their accuracy
+# Of the largest expectation so far.  Where a method conserves a sum, as DIANA does, rounding errors of its covariance
+# never decay, and the computed curve levels off while the true one falls on.
+EXPECTATION_RESOLUTION = 1e-10
 MAX_SHOWN_STEPS = 200  # of a worst case; the limit with noise is lower, and ``worst_case`` names it
 
 
@@ -77,7 +80,7 @@ class Guarantee(Told):
     claim, claimed : the id of a claim, and its bound (K,); inf where it says nothing.
     notes : what was asked for and is missing.
     expected : (K,) on least squares, the exact expectation of ``runs``, with or without a rate; else None.  It is
-        computed in floating point, and is neither a bound nor certified.
+        computed in floating point, and is neither a bound nor certified.  It is NaN where rounding could hide it.
     """
 
     history: History
@@ -127,7 +130,7 @@ class Guarantee(Told):
     def facts(self) -> Iterator[tuple[str, str]]:
         """The start, and the last values."""
         if self.expected is not None:
-            for k in np.flatnonzero(np.isfinite(self.expected))[-1:]:
+            for k in np.flatnonzero(~np.isnan(self.expected))[-1:]:
                 values = f"{self.expected[k]:.4g} at step {self.steps[k]}; the runs' mean is {self.mean[k]:.4g}"
                 yield f"exact expectation of {'the mean ' if self.running_mean else ''}{self.measure}", values
         if self.rate is None:
@@ -246,13 +249,15 @@ def _with_expectation(answer: Guarantee, setup: Setup) -> Guarantee:
         return replace(answer, notes=(*answer.notes, f"no exact expectation: {str(why).rstrip('.')}"))
     if answer.rate is None:
         history, steps, runs = _errors(history, setup, measure)
-        answer = replace(answer, history=history, measure=measure, steps=steps, runs=runs, bound=steps + math.inf)
+        no_bound = np.full(len(steps), math.inf)
+        answer = replace(answer, history=history, measure=measure, steps=steps, runs=runs, bound=no_bound)
     if answer.rate and answer.running_mean:
         expected = _running_means(values, answer.steps, answer.rate)
     else:
         expected = values[answer.steps]
-    expected[expected < _resolution(history, setup, measure)] = math.nan
-    note = "the exact expectation is computed in floating point; the runs' mean may cross it"
+    rounding = EXPECTATION_RESOLUTION * np.maximum.accumulate(values)[answer.steps]
+    expected[expected < np.maximum(rounding, _resolution(history, setup, measure))] = math.nan
+    note = "the exact expectation is computed in floating point; the mean may cross it"
     return replace(answer, expected=expected, notes=(*answer.notes, note))
 
 

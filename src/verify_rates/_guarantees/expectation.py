@@ -20,7 +20,7 @@ from verify_rates.solvers.topologies.fixed_graphs import Topology
 from verify_rates.theory._quadratic.least_squares import LeastSquaresMoments, Worker
 from verify_rates.theory._quadratic.recursion import Recursion
 
-MAX_WORK = 4e11  # multiplications: about half a minute on one core
+MAX_WORK = 3e11  # multiplications: about half a minute on one core
 MAX_ENTRIES = 3e7  # of the covariance or the dense data; with its copies, that is about 1 GB
 MAX_WORKERS = 1000  # the mixing matrix is decomposed before the cost is known
 LINEAR_WORDS = frozenset({"grad", "mean", "spread", "gossip", "push", "compress", "delay", "gathered", "seldom"})

@@ -44,6 +44,7 @@ SPREAD = (0.05, 0.95)  # quantiles of the band under a guarantee
 MIN_RUNS_FOR_QUANTILES = 20  # fewer runs show their whole range
 ENDS_MEET_RTOL = 1e-3  # closer ends of a worst case look like one point
 SIZE = (5.5, 3.4)  # inches
+ROOM_ABOVE_START = 1e4  # beside a bound, a diverging run is drawn up to this multiple of its initial error
 POINTS_BEYOND_RUNS = 100  # of a bound that is drawn further than its runs
 NOTE_WIDTH = 70  # characters
 
@@ -214,6 +215,9 @@ def _draw_two_learning_rates(axes: Axes, given: History, covered: Guarantee, x: 
     _draw_spread(axes, places, covered.runs, of_covered, covered_rate)
 
     given, steps, runs = curves._errors(given, given.setup.as_it_ran(), covered.measure, covered.rate)
+    ceiling = ROOM_ABOVE_START * runs[:, 0].mean()
+    if given.growing.any():  # the other curves would look flat
+        runs = np.where(runs > ceiling, np.nan, runs)
     _draw_spread(axes, np.interp(steps, given.steps, positions(given, x, network)), runs, of_given, given_rate)
     if places[-1] > 0:  # the covered runs may be a thousand times as long
         axes.set_xscale("log", nonpositive="mask")
