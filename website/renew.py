@@ -18,6 +18,7 @@ import snapshots
 ROOT = Path(__file__).resolve().parents[1]
 TABLES_OF_SEARCHES = ("exact_tables", "outer_map", "plan_map")
 TOOL = "-m verify_rates.cli"
+NO_GUARANTEE = 4  # the exit code of the demo's tuned run, which no bound covers
 DEMO = re.compile(r"/verify-rates (.* --plot) build/(\S+)")  # a command of `make demo`, and its figure
 RACE = re.findall("verify-rates (.* --plot)", (ROOT / "docs" / "guides" / "compare.md").read_text("utf-8"))[0]
 FIGURES = (
@@ -80,7 +81,8 @@ def main(arguments: Sequence[str]) -> int:
         parser.error(f"these steps write nothing that is called {options.name}.")
     for command in commands:
         print(f"python {command}", flush=True)
-        if subprocess.call([sys.executable, *shlex.split(command)], cwd=ROOT):
+        exit_code = subprocess.call([sys.executable, *shlex.split(command)], cwd=ROOT)
+        if exit_code and not (exit_code == NO_GUARANTEE and command.endswith("/bound.png")):
             print(f"This command failed: python {command}", file=sys.stderr)
             return 1
         snapshots.record_origin(snapshots.list_changed_files())

@@ -77,6 +77,6 @@ def test_a_useful_bound_needs_no_other_run():
 def test_the_command_still_reports_that_the_given_run_has_no_guarantee(tmp_path):
     job = ["simulate", "gd", "lr=3", "--steps", "9", "--guarantee", "--plot", str(tmp_path / "bound.png")]
     done = CliRunner().invoke(main, job)
-    assert done.exit_code == 4 and done.stdout.startswith("No useful bound")
+    assert done.exit_code == 4 and done.stdout.startswith("No bound was found")
     data = json.loads(CliRunner().invoke(main, [*job, "--json"]).stdout)
     assert data["covered"]["ok"] and not data["guarantee"]["ok"]

@@ -67,8 +67,8 @@ class MeasuredAssumptions(Told):
         """The main finding, in one line."""
         ratios = [ratio for ratio in self.columns.get("gamma/limit", ()) if not math.isnan(ratio)]
         if ratios:
-            return f"The step size is up to {_cell(max(ratios))} times the theorem's limit at the measured constants."
-        return f"The largest measured L is {_cell(max(self.columns['L']))}."
+            return f"The learning rate is up to {_cell(max(ratios))} times the theorem's limit at these estimates."
+        return f"The largest estimate of L is {_cell(max(self.columns['L']))}."
 
     def __str__(self) -> str:
         cells = [[name, *map(_cell, values)] for name, values in self.columns.items()]
@@ -190,8 +190,8 @@ def _conditions(law: Law, setup: Setup) -> str:
     if "s" in law.letters and isinstance(setup.topology, Topology):
         assumed.append(f"gossip shrinks the workers' differences by the factor s, here {setup.topology.second:.3g}")
     return (
-        f"At this run's settings, the theorem of {setup.method.name} for nonconvex functions needs a constant step "
-        f"size gamma <= {law.limit}. Among its assumptions are these: {'; '.join(assumed)}."
+        f"At this run's settings, the theorem of {setup.method.name} for nonconvex functions needs a constant "
+        f"learning rate gamma <= {law.limit}. Among its assumptions are these: {'; '.join(assumed)}."
     )
 
 

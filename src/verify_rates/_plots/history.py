@@ -34,7 +34,12 @@ with later():  # the command line imports this file for ``check_format``
     from verify_rates.theory._lyapunov.schedules import answer as scheduled
 
 FORMATS = ("png", "pdf", "svg")
-X_LABELS = {"steps": "step", "rounds": "communication round", "bits": "bits sent by a worker", "seconds": "seconds"}
+X_LABELS = {
+    "steps": "step",
+    "rounds": "communication round",
+    "bits": "bits sent by a worker",
+    "seconds": "seconds",
+}
 QUANTITIES = {
     "distance": r"\|x_t - x^\star\|^2",
     "function_gap": r"f(x_t) - f^\star",
@@ -167,13 +172,18 @@ def _draw_guarantee(axes: Axes, proved: Guarantee, x: str, network: object) -> N
     if not shown.ok and shown.expected is None:
         _draw_runs(axes, history, x, network)
         note = textwrap.fill(f"No guarantee: {proved.why}.", NOTE_WIDTH)
-        axes.set_title(f"{axes.get_title()}\n{no_formula(note)}", fontsize="medium")
+        axes.set_title(f"{_title(history)}.\n{no_formula(note)}", fontsize="medium")
         return
     earlier = list(axes.get_children())
     if proved.covered:
-        statement = _draw_two_learning_rates(axes, history, proved.covered, x, network)
+        _draw_two_learning_rates(axes, history, proved.covered, x, network)
+        fault = f"the bound says nothing in {history.steps[-1]} steps" if proved.ok else "no bound was found"
+        statement = (
+            f"Proved for {_learning_rate(shown.history)}:  {_theorem(shown)}\nFor {_learning_rate(history)}, {fault}."
+        )
     else:
-        statement = _draw_one_learning_rate(axes, proved, x, network)
+        _draw_one_learning_rate(axes, proved, x, network)
+        statement = f"Proved:  {_theorem(proved)}" if proved.ok else "(no bound was found for these settings)"
     quantity = f"${QUANTITIES[shown.measure]}$"
     axes.set_ylabel(f"mean of {quantity} over the steps so far" if shown.running_mean else quantity)
     axes.set_yscale("log")
@@ -183,8 +193,8 @@ def _draw_guarantee(axes: Axes, proved: Guarantee, x: str, network: object) -> N
     axes.title.set_linespacing(1.5)
 
 
-def _draw_one_learning_rate(axes: Axes, proved: Guarantee, x: str, network: object) -> str:
-    """Draw the runs with all that is known about them, and return the statement for the title."""
+def _draw_one_learning_rate(axes: Axes, proved: Guarantee, x: str, network: object) -> None:
+    """Draw the runs with all that is known about them."""
     recorded = positions(proved.history, x, network)
     places = np.interp(proved.steps, proved.history.steps, recorded)
     of_bound, of_runs, of_expectation, *_ = _free_colours(axes)
@@ -202,11 +212,10 @@ def _draw_one_learning_rate(axes: Axes, proved: Guarantee, x: str, network: obje
         axes.plot(places, proved.expected, color=of_expectation, ls="--", label="exact expectation")
     if proved.running_mean and places[0] > 0:  # a rate of order 1/k is then a straight line
         axes.set_xscale("log")
-    return f"Proved:  {_theorem(proved)}" if proved.ok else "No bound was proved for these settings."
 
 
-def _draw_two_learning_rates(axes: Axes, given: History, covered: Guarantee, x: str, network: object) -> str:
-    """Draw the covered runs under their bound, and the given runs beside them.  Return the statement for the title."""
+def _draw_two_learning_rates(axes: Axes, given: History, covered: Guarantee, x: str, network: object) -> None:
+    """Draw the covered runs under their bound, and the given runs beside them."""
     assert covered.rate is not None and given.setup is not None
     of_bound, of_covered, of_given, *_ = _free_colours(axes)
     covered_rate, given_rate = _learning_rate(covered.history), _learning_rate(given)
@@ -218,10 +227,10 @@ def _draw_two_learning_rates(axes: Axes, given: History, covered: Guarantee, x: 
     ceiling = ROOM_ABOVE_START * runs[:, 0].mean()
     if given.growing.any():  # the other curves would look flat
         runs = np.where(runs > ceiling, np.nan, runs)
+        given_rate += " (diverged)"
     _draw_spread(axes, np.interp(steps, given.steps, positions(given, x, network)), runs, of_given, given_rate)
     if places[-1] > 0:  # the covered runs may be a thousand times as long
         axes.set_xscale("log", nonpositive="mask")
-    return f"Proved for {covered_rate}:  {_theorem(covered)}\nNo useful bound was found for {given_rate}."
 
 
 def _whole_bound(proved: Guarantee, places: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
@@ -304,6 +313,8 @@ def _theorem(proved: Guarantee) -> str:
     expected = rf"$\mathbb{{E}}\,{QUANTITIES[proved.measure]}$"
     left = f"mean so far of {expected}" if proved.running_mean else expected
     when = ", after whole rounds" if proved.rate.steps_per_round > 1 else ""
+    if proved.rate.first_round > int(proved.running_mean):
+        when += rf", for $t \geq {proved.rate.first_round * proved.rate.steps_per_round}$"
     return rf"{left} $\leq$ {_formula(proved)}{when}"
 
 

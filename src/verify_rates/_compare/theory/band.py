@@ -103,7 +103,7 @@ class Band:
         """Yield sentences on the bound's constants, and on where it is about something else than the runs."""
         plan = self._experiment.plan
         if plan.schedule != CONSTANT:
-            yield "The worst case has the step sizes of its bound, and not the schedule of the runs"
+            yield "The worst case has the learning rates of its bound, and not the schedule of the runs"
         if self._bounded.formula is None:
             return
         if self._worst_case.has_fitted_constants:

@@ -159,7 +159,7 @@ def simulate(
         _print_answer(history, proved)
         if covered:
             click.echo(in_shell(f"\nThe figure also has runs at another learning rate, under this bound:\n{covered}"))
-    elif covered:
+    elif proved and covered and not proved.ok:
         print_short(_short_with_covered(history, covered))
     else:
         print_short(_short_with_bound(history, proved) if proved else _short(history))
@@ -244,7 +244,7 @@ def _short_with_covered(history: History, covered: Guarantee) -> str:
     assert covered.rate is not None and history.setup is not None
     name = str(learning_rate_name(history.setup))
     opening = [
-        "No useful bound was found for this run's learning rate.",
+        "No bound was found for this run's learning rate.",
         history.summary,
         f"The figure adds runs at {name} = {covered.rate.hyper[name]:g}, for which this is proved:",
     ]
