@@ -63,6 +63,7 @@ nav:
       - guides/rates.md
       - guides/claims.md
       - guides/planner.md
+      - guides/training.md
       - guides/figures.md
       - guides/property_tests.md
       - guides/real_code.md
@@ -106,6 +107,7 @@ nav:
           - reference/runs.md
           - reference/networks.md
           - reference/planner.md
+          - reference/training.md
           - reference/real_code.md
       - Bounds:
           - reference/rates.md
@@ -121,6 +123,7 @@ nav:
           - reference/compatibility.md
           - changelog.md
           - contributing.md
+          - architecture.md
   - Findings:
       - findings/complexities.md
       - findings/theorems.md

@@ -49,8 +49,8 @@ def obstacle_to_training(method: Method, hyper: Hyper) -> str:
     check_kinds(method, hyper)
     try:
         method.program.true_paths(at(hyper, 0), 0)
-    except Untraceable as reason:
-        return f"its step cannot be traced: {reason}"
+    except Untraceable as error:
+        return f"its step cannot be traced: {error}"
     graphs = graphs_of(method, hyper)
     if reason := next(filter(None, map(obstacle_in, graphs)), ""):
         return reason
