@@ -373,7 +373,7 @@ def test_the_key_knows_the_file_of_a_users_measure(tmp_path):
 def test_the_package_digest_sees_every_source(monkeypatch):
     assert keys.package_digest() == keys.package_digest()
     seen = []
-    monkeypatch.setattr(keys, "digest", lambda files: seen.extend(files) or "x")
+    monkeypatch.setattr("verify_rates.solvers._caching.code_digests.digest", lambda files: seen.extend(files) or "x")
     keys.package_digest.__wrapped__()
     names = {f"{p.parent.name}/{p.name}" for p in seen}
     assert {
