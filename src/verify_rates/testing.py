@@ -5,6 +5,7 @@ and assertions that show the shrunk case.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -12,6 +13,7 @@ import numpy as np
 
 from verify_rates.checks._attacks.default_points import on_faces
 from verify_rates.checks._attacks.faces.terms import testable_faces
+from verify_rates.checks._attacks.growth.comparison_claims import claim_of_theorem
 from verify_rates.checks._attacks.points.arenas import Arena, arenas
 from verify_rates.checks._attacks.points.domain import Range
 from verify_rates.checks._attacks.worst_cases import with_small_steps
@@ -19,9 +21,13 @@ from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.verdicts import Check, State, Verdict, no_evidence, outcome, shown
 from verify_rates.checks._evidence import SUITES, evidence
 from verify_rates.checks._processes import optional
-from verify_rates.errors import UsageError, found, whole
+from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import Problem
+from verify_rates.solvers.method import Method, get_method
+from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
+from verify_rates.theory._lyapunov.state_theorem.attack import STEADY, Attack, Trial
+from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
 from verify_rates.theory.claims import Claim, claims
 
 optional("hypothesis", "properties")
@@ -135,22 +141,23 @@ class Case:
     claim: str
     by: str
     values: Mapping[str, object]
-    arena: Arena | _FarCorners = field(repr=False)
+    arena: Arena | _FarCorners | _CornersOfTheorem = field(repr=False)
     point: dict[str, object] = field(repr=False)
 
     def __repr__(self) -> str:
         return f"<{self.claim} at {shown(self.values) or 'extreme parameter values'}, by {self.by}>"
 
 
-def cases(claim: str | Claim) -> st.SearchStrategy[Case]:
-    """Points that meet the conditions of a claim, or of the catalogue's claim with that id.
+def cases(claim: str | Claim | RateFormula | Theorem, method: str | Method | None = None) -> st.SearchStrategy[Case]:
+    """Points that meet the conditions of a claim, or of a proved theorem.
 
     They are those that an attack searches.  The first case is a search at extreme parameter values and for each
     source of error, with which ``check`` tests a claim that lists no points.
 
     Parameters
     ----------
-    claim : a claim, or its id.
+    claim : a claim, its id, or a theorem from ``rate(...).formula()``.
+    method : for a theorem, a changed step that should still obey it; by default the step that it was proved for.
 
     Returns
     -------
@@ -168,11 +175,33 @@ def cases(claim: str | Claim) -> st.SearchStrategy[Case]:
     >>> case.claim, case.values["N"] <= 2
     ('descent', True)
     """
+    if not isinstance(claim, str | Claim):
+        return _cases_of_theorem(claim.stated if isinstance(claim, RateFormula) else claim, method)
+    if method is not None:
+        raise UsageError("a claim names its own method; method= is for a theorem from formula().")
     if isinstance(claim, str):
         claim = claims()[found(claim, claims(), "claim")]
+    return _cases_of_claim(claim, _FarCorners(claim))
+
+
+def _cases_of_theorem(theorem: Theorem | None, method: str | Method | None) -> st.SearchStrategy[Case]:
+    if not (isinstance(theorem, Theorem) and theorem.certificate):
+        raise UsageError("cases takes a claim, or a proved bound from formula(), but no conjecture or exact factor.")
+    method = theorem.method if method is None else get_method(method)
+    if set(method.hyper._fields) != set(theorem.hyper):
+        raise UsageError(f"{method.name} must have the hyper-parameters of the theorem: {', '.join(theorem.hyper)}.")
+    corners = _CornersOfTheorem([replace(attack, method=method) for attack in theorem._attacks(())])
+    with suppress(Unsupported, UsageError):  # a claim lacks some assumptions, and reserves some names
+        claim = claim_of_theorem(theorem, method)
+        return _cases_of_claim(claim, replace(corners, of_claim=_FarCorners(claim)))
+    if not corners.applies:
+        raise UsageError(f"no case of this theorem can be built for {method.name}; state the bound as a vr.Claim.")
+    return st.just(Case(f"{theorem.method.name}.bound", corners.name, {}, corners, {}))
+
+
+def _cases_of_claim(claim: Claim, corners: _FarCorners | _CornersOfTheorem) -> st.SearchStrategy[Case]:
     name = claim.id
     ways = arenas(claim)
-    corners = _FarCorners(claim)
     if not (ways or corners.applies):
         raise UsageError(f"claim {name} has no parameter that could vary; give it a bound, or a domain.")
 
@@ -209,6 +238,36 @@ class _FarCorners:
 
     def scout(self, point: Values) -> Check:
         return self._check
+
+    confirm = scout
+
+
+@dataclass(frozen=True)
+class _CornersOfTheorem:
+    """The exact expected error on parabolas at the ends of a theorem's ranges, and then the search of its claim."""
+
+    attacks: list[Attack]
+    of_claim: _FarCorners | None = None
+    name = _FarCorners.name
+
+    @cached_property
+    def _worst(self) -> Trial | None:
+        trials = (trial for attack in self.attacks for trial in attack.everywhere())
+        return max(trials, key=lambda trial: trial.ratio, default=None)
+
+    @property
+    def applies(self) -> bool:
+        return bool((self.of_claim and self.of_claim.applies) or self._worst)
+
+    def scout(self, point: Values) -> Check:
+        __tracebackhide__ = True
+        worst = self._worst
+        if worst and worst.ratio > 1 + STEADY:
+            raise AssertionError(f"the theorem fails on {worst}: the error is {worst.ratio:.3g} times its bound.")
+        if self.of_claim and self.of_claim.applies:
+            return self.of_claim.scout(point)
+        assert worst is not None
+        return Check(self.name, dict(worst.point), 1.0, worst.ratio, np.inf, rtol=STEADY)
 
     confirm = scout
 

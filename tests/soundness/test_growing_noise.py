@@ -150,3 +150,14 @@ def test_plain_runs_stay_below_the_theorem(method):
         reached = mean_squared_gradient(letters["gamma"], 5 * (1 + r * signs), zeta * signs, x0, sigma2, M, **own)
         ratios.append(reached / bound)
     assert 0.2 < max(ratios) < 1
+
+
+@pytest.mark.slow
+def test_decreasing_steps_need_no_additive_noise():
+    steps, mu, growth, workers = 5000, 0.5, 8, 4
+    error = 1.0  # E x^2, if the gradients are mu x + 1 and mu x - 1
+    for t in range(steps):
+        gamma = 4 / (t + 16)
+        error = (1 - gamma * mu) ** 2 * error + gamma**2 * growth * (mu**2 * error + 1) / workers
+    rate = vr.rate("gd", {"gamma": "4/(t+16)"}, mu=mu, zeta2_star=1, noise_growth=growth, workers=workers)
+    assert rate.checked and error <= rate.bound(steps, 1) <= 3 * error

@@ -401,7 +401,7 @@ def test_the_page_and_the_command_state_one_theorem(tmp_path):
     assert f"0 < gamma <= 1/({divisor} L H):\n  {theorem.inequality}\n" in answer["theorem"]
     assert answer["theorem"] in CliRunner().invoke(main, ["check-certificate", str(path)]).stdout
     page = str(theorem.latex())
-    assert rf"\gamma \le \frac{{1}}{{{divisor} L H}}$, where $H$ is a whole number" in page
+    assert rf"\gamma \le \frac{{1}}{{{divisor} L H}}$, where $H$ is an integer" in page
     assert "is unbiased" in page
 
 

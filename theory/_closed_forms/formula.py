@@ -34,6 +34,7 @@ from verify_rates.theory._closed_forms.slackness import theorem_for
 from verify_rates.theory._closed_forms.symbolic_round import LetterRound
 from verify_rates.theory._closed_forms.theorem import Theorem
 from verify_rates.theory._symbolic.assumptions.statement import Statement
+from verify_rates.theory._typeset.columns import at_width
 from verify_rates.theory._typeset.text import Latex
 
 MAX_SECONDS = 30.0  # of counted work
@@ -150,9 +151,9 @@ class Formula:
             data |= {"expression": str(self.expression), "relation": relation, "region": self.region}
         return data | {"checked": self.checked, "tried": self.tried}
 
-    def latex(self, proof: bool = False) -> Latex:
-        """The theorem or the conjecture, and on request the proof of a theorem."""
-        return Latex.of(blocks_of(self.statement, self._notation, self.why, proof))
+    def latex(self, proof: bool = False, width: str = "page") -> Latex:
+        """The theorem or the conjecture, and on request the proof of a theorem.  ``width`` may be "column"."""
+        return at_width(blocks_of(self.statement, self._notation, self.why, proof), width)
 
     def _repr_markdown_(self) -> str | None:
         return self.latex().markdown if self.ok else None

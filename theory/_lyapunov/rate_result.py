@@ -27,6 +27,7 @@ from verify_rates.theory._symbolic.assumptions.of_operators import CONDITIONAL
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.vectors.algebra import exact
+from verify_rates.theory._typeset.columns import at_width
 from verify_rates.theory._typeset.setting import Setting
 from verify_rates.theory._typeset.text import Latex, NewParagraph
 from verify_rates.theory._typeset.theorems import NOT_CHECKED, Bound, rate_theorem, require_bound
@@ -268,12 +269,16 @@ class Rate(Answer, Brief):
             return f"{printed(part / size * n)} sigma2/n at this n"
         return f"{printed(part / size)} {letter}"
 
-    def latex(self, proof: bool | None = None) -> Latex:
+    def latex(self, proof: bool | None = None, width: str = "page") -> Latex:
         """One page: the update rule, the assumptions, the inequality and its proof.  A notebook shows it typeset.
 
         The proof gives V and its descent, and cites the certificate.  ``proof=False`` leaves it out.
         With ``proof=True`` a long V is written out too, and a bound without a certificate is Unsupported.
+        ``width="column"`` breaks the formulas for a two-column paper.
         """
+        return at_width(self._page(proof).blocks, width)
+
+    def _page(self, proof: bool | None) -> Latex:
         require_bound(self.ok, self)
         statement = Statement(self.statement)
         constant, offset, floor = (Fraction(printed(number)) for number in (self.constant, self.offset, self.floor))

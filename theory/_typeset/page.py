@@ -115,7 +115,7 @@ def theorem(
     inequality = _inequality(left_side(setting), right, WIDTH_OF_FRACTIONS if cites_setting else BOUND_WIDTH)
     unit = "steps" if setting.statement.steps_per_round == 1 else "rounds"
     enough = [Paragraph(rf"With the best step size, {complexity} {unit} reach any accuracy $\epsilon > 0$.")]
-    cited = Paragraph(f"Run the algorithm under the assumptions (A1) to {setting.labels()[-1]}.")
+    cited = Paragraph(f"Run the algorithm under the assumptions {setting.labels()[0]} to {setting.labels()[-1]}.")
     blocks = [
         *([cited] if cites_setting else setting.blocks()),
         claim,

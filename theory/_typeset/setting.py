@@ -13,6 +13,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 
 from verify_rates.errors import UsageError
+from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._tracing.graph import Untraceable
 from verify_rates.solvers._tracing.latex import (
@@ -84,7 +85,7 @@ def rule_latex(method: str | Method, hyper: Hyperparameters | None = None) -> La
     missing = (name for name in method.hyper._fields if name not in method.hyper._field_defaults)
     examples = {name: EXAMPLE_VALUES[int if name in whole_numbers else float] for name in missing}
     try:
-        return Latex.of(_rule(method, examples | dict(hyper or {}), noisy=False))
+        return Latex.of(_rule(method, examples | with_gamma(method, hyper or {}), noisy=False))
     except Untraceable as reason:
         raise UsageError(f"{method.name} has no update rule in LaTeX: {reason}.") from None
 
@@ -116,6 +117,7 @@ class Setting:
         self.data = statement.data
         self.parameters = frozenset(parameters)
         self.method = method_of(statement)
+        self.prefix = "A"  # of the labels of the assumptions
 
     def model(self, time: str) -> str:
         """The model after so many steps; the mean model if every worker has its own."""
@@ -171,26 +173,29 @@ class Setting:
         yield Paragraph(self._mean_model, "Assume:")
         yield Items([_in_a_paper(assumption) for assumption in self.statement.assumptions])
 
-    def before_theorem(self) -> Iterator[Block]:
-        """The same as an appendix has them: under headings, and with a number for each assumption."""
-        opening, *rule = self._rule()
+    def algorithm(self) -> Iterator[Block]:
+        """The rule under a heading and the method's title, to stand before a theorem."""
+        opening, *rule = self._rule(self.method.title if self.method else "")
         assert isinstance(opening, Paragraph)
         yield Heading("Algorithm.", *opening.pieces)
         yield from rule
         yield Paragraph(self._mean_model)
+
+    def assumptions(self) -> Iterator[Block]:
+        """The assumptions under a heading, each with its label."""
         yield Heading("Assumptions.", "We assume that")
         yield Items([_in_a_paper(assumption) for assumption in self.statement.assumptions], self.labels())
 
     def labels(self, *names: str) -> list[str]:
         """Those of the assumptions with these names, or of all."""
         numbered = enumerate(self.statement.assumptions, 1)
-        return [f"(A{number})" for number, assumption in numbered if not names or assumption.name in names]
+        return [f"({self.prefix}{number})" for number, assumption in numbered if not names or assumption.name in names]
 
     @property
     def _mean_model(self) -> str:
         return r"Let $\bar x$ be the mean of the workers' models. " if self._has_own_models else ""
 
-    def _rule(self) -> Iterator[Block]:
+    def _rule(self, title: str = "") -> Iterator[Block]:
         data = self.data
         names = Names(self.statement.own_function, "downlink" in data, "any_delays" in data)
         names = names._replace(has_values=not self.parameters)
@@ -200,7 +205,7 @@ class Setting:
             rule = _rule(self.method, data["hyper"], self.statement.noisy, names) if self.method else []
         except (Untraceable, UsageError):
             rule = []
-        opening = ("Consider the method ", Verbatim(data["method"]), self._values(str(Latex.of(rule))))
+        opening = ("Consider the method ", Verbatim(title or data["method"]), self._values(str(Latex.of(rule))))
         yield Paragraph(*opening, r". Its step $t = 0, 1, \dots$ is" if rule else ".")
         yield from rule
 

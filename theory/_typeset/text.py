@@ -199,6 +199,7 @@ class Latex(str):
     """
 
     blocks: tuple[Block, ...]
+    _preamble = PREAMBLE
 
     @classmethod
     def of(cls, blocks: Iterable[Block]) -> Latex:
@@ -211,7 +212,7 @@ class Latex(str):
     @property
     def document(self) -> str:
         """The text with a preamble, as a file that pdflatex compiles."""
-        return f"{PREAMBLE}\\begin{{document}}\n{self}\\end{{document}}\n"
+        return f"{self._preamble}\\begin{{document}}\n{self}\\end{{document}}\n"
 
     @property
     def markdown(self) -> str:

@@ -131,7 +131,7 @@ def _searched(method: Method, kind: str, fixed: Mapping[str, float], seconds: fl
     formula = at_numbers.formula(seconds)
     if not (isinstance(formula, RateFormula) and formula.stated and formula.certificate):
         raise Unsupported(f"no theorem for all parameters was proved for {method.name}: {formula.why}")
-    law = law_at(formula.stated, fixed, sizes)
+    law = law_at(formula._of_search, fixed, sizes)  # at numbers, its smaller constants count
     if law is None:
         raise Unsupported(f"the theorem of {method.name} leaves out these hyper-parameters")
     return law

@@ -337,15 +337,43 @@ def properties():
     return space
 
 
-@pytest.mark.exhaustive(in_ci=["test_descent"])
-@pytest.mark.parametrize("name", ["test_the_bound", "test_descent"])
+@pytest.mark.exhaustive(in_ci=["test_the_steps"])
+@pytest.mark.parametrize("name", ["test_the_bound", "test_the_steps"])
 def test_the_properties_of_the_docs(properties, name):
     properties[name]()
 
 
 @pytest.mark.slow
-def test_a_false_claim_fails_at_a_case(properties):
-    strategy = testing.cases(replace(properties["short_steps"], when=()))
+def test_the_guide_catches_a_delay_that_is_off_by_one():
+    space = {"vr": vr}
+    exec(PROPERTIES[PROPERTIES.index("def reference") :].replace("[0, 0]", "[0]"), space)
+    answer = vr.conforms(space["reference"], "delayed_sgd", {"gamma": 0.01, "tau": 2})
+    assert not answer and "It conforms with tau=1" in str(answer)
+
+
+SHORT_STEPS = vr.Claim(
+    "short_steps",
+    "Gradient descent with gamma <= 1/L reaches L*R0^2/(4*N*L*gamma + 2).",
+    method="gd",
+    measure="function_gap",
+    bound="L*V0/(4*N*L*gamma + 2)",
+    when=("gamma <= 1/L",),
+    grid=vr.product(L=1, gamma=(0.5, 1), N=(1, 2)),
+    source="derived",
+)
+
+
+@pytest.mark.slow
+@testing.for_all(testing.problems("smooth_convex"))
+def test_gradient_descent_descends_on_drawn_problems(problem):
+    run = vr.simulate("gd", problem, {"gamma": "1/L_max"}, steps=5, measures=("function_gap",), engine="numpy")
+    gaps = run.values["function_gap"][0]
+    assert gaps[-1] <= gaps[0] + 1e-12
+
+
+@pytest.mark.slow
+def test_a_false_claim_fails_at_a_case():
+    strategy = testing.cases(replace(SHORT_STEPS, when=()))
     unshrunk = hypothesis.settings(deadline=None, derandomize=True, phases=[hypothesis.Phase.generate])
 
     @unshrunk
@@ -358,8 +386,8 @@ def test_a_false_claim_fails_at_a_case(properties):
 
 
 @pytest.mark.exhaustive
-def test_a_false_claim_fails_at_a_shrunk_case(properties):
-    cases = testing.cases(replace(properties["short_steps"], when=()))
+def test_a_false_claim_fails_at_a_shrunk_case():
+    cases = testing.cases(replace(SHORT_STEPS, when=()))
 
     @hypothesis.settings(deadline=None, derandomize=True)
     @hypothesis.given(cases.filter(lambda case: case.values))  # the search of the far corners has no values to shrink

@@ -49,7 +49,7 @@ def test_the_page_for_every_H_has_its_lemma_and_a_V_that_falls(tmp_path):
     formula = vr.rate("local_momentum", {"gamma": 0.005, "H": 2}, **NONCONVEX).formula()
     page = formula.latex()
     assert "Lemma (local steps)" in page and "fades by a factor $r$" in page
-    assert "proves its sentence, Lemmas H1, H2 and H5)" in page and "where $H$ is a whole number" in page
+    assert "proves its sentence, Lemmas H1, H2 and H5)" in page and "where $H$ is an integer" in page
     assert "rounds of $H$ steps" in page and "$H = " not in page and r"\approx" not in page
     assert "Overfull" not in compiled(page.document, tmp_path)
     tried = 0
@@ -76,7 +76,7 @@ def test_the_page_for_every_H_has_its_lemma_and_a_V_that_falls(tmp_path):
 def test_the_page_for_every_tau_has_its_lemma(tmp_path):
     page = vr.rate("delayed_sgd", {"gamma": 0.005, "tau": 1}, delays="any", **NONCONVEX).formula().latex()
     assert "Lemma (delays)" in page and r"$(\tau + 1)$ times" in page
-    assert "proves its sentence, Lemmas D1 and D2)" in page and r"where $\tau$ is a whole number" in page
+    assert "proves its sentence, Lemmas D1 and D2)" in page and r"where $\tau$ is an integer" in page
     assert r"after any delay up to $\tau$" in page and "$S$ is the sum of the messages" in page
     assert "(1 page" in compiled(page.document, tmp_path)
 

@@ -91,7 +91,7 @@ class ScheduledRate(Rate):
             yield f"from {SOURCES[letter]}", " + ".join(self._sum(terms))
         yield "verified", self.why
 
-    def latex(self, proof: bool | None = None) -> Latex:
+    def _page(self, proof: bool | None) -> Latex:
         require_bound(self.ok, self)
         assert self.induction is not None
         terms = [(printed(self.constant), "D", self.power), *_rounded(self.terms)]

@@ -167,14 +167,14 @@ class ScheduleSearch:
     def _plan(self, decay: Fraction, powers: Sequence[int], costly: Costly) -> Plan:
         return Plan(decay, {Letter.D: [min(int(decay), MAX_POWER)]} | dict.fromkeys(self.errors, powers), costly)
 
-    def _with_falling_noise(self, small_sample: bool = False) -> ScheduleProof | None:
+    def _with_falling_noise(self, small_draws: tuple[str, ...] = ()) -> ScheduleProof | None:
         """A faster decay gives a smaller term 1/k, as long as the first rounds can keep up with it."""
         costly = Costly.CLOSE if self.round.measure.calls else Costly.NONE
         best = None
         for share in SHARES:
             beyond = share * (self._best_decay() - 1)
             decay = 1 + Fraction(Context(DECAY_DIGITS, ROUND_FLOOR).divide(*beyond.as_integer_ratio()))
-            proof = self._solved(self._plan(decay, [1, 2], costly)._replace(small_sample=small_sample))
+            proof = self._solved(self._plan(decay, [1, 2], costly)._replace(small_draws=small_draws))
             if best and self._cost(proof) >= self._cost(best):
                 break
             best = proof
@@ -214,7 +214,9 @@ class ScheduleSearch:
         self._check_speed()
         proof = self._with_falling_noise() if self.round.slowing == 1 else self._with_a_floor()
         if proof is None and self.round.slowing == 1 and self.round.participation != 1:
-            proof = self._with_falling_noise(small_sample=True)
+            proof = self._with_falling_noise(small_draws=("sample",))
+        if proof is None and self.round.slowing == 1 and self.round.setting.noise_growth:
+            proof = self._with_falling_noise(small_draws=("sample", "noise"))
         if proof is None:
             raise NoProof(f"no Lyapunov function was found, which does not show divergence. {self._advice()}")
         return self._tidied(proof).with_short_weights()

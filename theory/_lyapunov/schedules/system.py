@@ -69,14 +69,15 @@ class Plan(NamedTuple):
     decay : V forgets its past like ``k^-decay``.
     powers : of u, in the level of each letter.
     settling : it is 0 if there is no second function.
-    small_sample : the multipliers of a sample shrink like u^2, as its variance does.  Noise forces that by itself.
+    small_draws : kinds of draws whose multipliers shrink like u^2, as their variance does.  A positive sigma2 forces
+        that by itself.
     """
 
     decay: Fraction
     powers: Mapping[Letter, Sequence[int]]
     costly: Costly
     settling: Fraction = ZERO
-    small_sample: bool = False
+    small_draws: tuple[str, ...] = ()
 
     @property
     def mixtures(self) -> list[Mixture]:
@@ -179,7 +180,7 @@ class Induction(ParametricProgram):
                 continue
             unknown = Unknown(Role.MULTIPLIER, (number, *condition.name))
             least = int(inequality is descent and _must_shrink(inequality, condition.name, self.plan.costly))
-            if inequality is descent and self.plan.small_sample and str(kind).startswith("sample"):
+            if inequality is descent and str(kind).startswith(self.plan.small_draws):
                 least = 2
             self.polynomials[unknown] = {unknown._replace(power=(j,)): U**j for j in range(least, most + 1)}
             multipliers[condition.name] = {unknown: 1 / shared}

@@ -28,22 +28,29 @@ from verify_rates.theory._lyapunov.prove_theorem.proof import ParametricProof
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind, require_covered, require_round
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement, require_agreement
+from verify_rates.theory._lyapunov.state_theorem.agreement import Disagreement
 from verify_rates.theory._lyapunov.state_theorem.bound import LetterBound
 from verify_rates.theory._lyapunov.state_theorem.checker_verdict import LEMMAS, Refused, with_decreasing_steps
+from verify_rates.theory._lyapunov.state_theorem.in_lemmas.alternative import advantages, in_full
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.page import page_of_lemmas
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import TheoremOfLemmas, by_lemmas, theorem_of_lemmas
 from verify_rates.theory._lyapunov.state_theorem.integers import laws_of
-from verify_rates.theory._lyapunov.state_theorem.page import theorem_of_page
+from verify_rates.theory._lyapunov.state_theorem.page import statement_of_page
 from verify_rates.theory._lyapunov.state_theorem.proof_page import proof_of_page
 from verify_rates.theory._lyapunov.state_theorem.short_answer import on_one_screen
-from verify_rates.theory._lyapunov.state_theorem.shortcomings import about_time, what_to_try, why_empty
+from verify_rates.theory._lyapunov.state_theorem.shortcomings import (
+    about_growing_noise,
+    about_time,
+    what_to_try,
+    why_empty,
+)
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, conjecture_of, theorem_of
 from verify_rates.theory._lyapunov.state_theorem.theorem_cache import VARIABLE, Shelf, shelf_of
 from verify_rates.theory._lyapunov.state_theorem.tightness import better_orders, remarks
 from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.assumptions.statement import Statement
+from verify_rates.theory._typeset.columns import at_width
 from verify_rates.theory._typeset.text import Block, Latex, Written, text_in_markdown
 from verify_rates.theory._worst_case.question import Question
 
@@ -58,6 +65,7 @@ FILL_MEMORIES = "if a memory of gradients starts at 0, let the first step fill i
 DAMAGED = (Refused, Unsupported, LookupError, TypeError, ValueError, AttributeError, ArithmeticError)
 
 Text = TypeVar("Text")
+InLemmas = tuple[TheoremOfLemmas, list[Block]] | str  # the theorem of the lemmas and its page, or why there is none
 
 
 class FalseTheorem(RuntimeError):
@@ -84,6 +92,7 @@ class RateFormula:
     statement: Statement | None = field(default=None, repr=False)
     cut_short: tuple[Stage, ...] = ()
     _shelf: Shelf | None = field(default=None, repr=False, compare=False, kw_only=True)
+    _lemmas: InLemmas = field(default="", repr=False, compare=False, kw_only=True)  # if they were sought already
 
     def _kept(self, name: str, write: Callable[[], Text]) -> Text:
         """A text that needs the search.  A theorem that was kept may have it already."""
@@ -94,8 +103,9 @@ class RateFormula:
         if self._shelf:
             self._kept("caveats", self._caveats)
             self.to_dict()
-            with suppress(Unsupported):
-                self._proof_page()
+            if isinstance(self._in_lemmas, str):
+                with suppress(Unsupported):
+                    self._proof_page()
 
     @property
     def ok(self) -> bool:
@@ -116,6 +126,24 @@ class RateFormula:
     def certificate(self) -> Data | None:
         """The proof as plain data.  ``check-certificate`` takes it as a JSON file."""
         return self.stated.certificate if self.stated else None
+
+    @property
+    def alternative(self) -> Theorem | None:
+        """The other theorem, if both the search and the lemmas have proved one.  Its constants may be smaller."""
+        if isinstance(self.stated, TheoremOfLemmas):
+            return cast(Theorem, self.stated.first)
+        return None if not self.certificate or isinstance(self._in_lemmas, str) else self._in_lemmas[0]
+
+    @property
+    def _of_search(self) -> Theorem:
+        """The theorem of the semidefinite programs."""
+        return cast(Theorem, self.stated.first) if isinstance(self.stated, TheoremOfLemmas) else self._required
+
+    @property
+    def _advantages(self) -> list[str]:
+        if not (self.certificate and self.statement) or isinstance(self._in_lemmas, str):  # not for each H or tau
+            return []
+        return list(advantages(self._in_lemmas[0]))
 
     @cached_property
     def several(self) -> Mapping[int, RateFormula]:
@@ -189,9 +217,10 @@ class RateFormula:
     def _all_notes(self) -> list[str]:
         stated, found = self._required, self.found
         assert found is not None
-        notes = list(filter(None, [why_empty(stated)]))
-        if isinstance(stated, TheoremOfLemmas):  # the other remarks are about the search's own bound
-            return self._caveats()
+        other = [in_full(self.alternative, stated)] if self._advantages and self.alternative else []
+        if isinstance(stated, TheoremOfLemmas) and not stated.is_sharper:  # the remarks are about the search's terms
+            return self._caveats() + other
+        notes = list(filter(None, [why_empty(stated), about_growing_noise(stated)]))
         is_linear = not (stated.said.operators or stated.said.states_conditions or stated.said.scale)
         if stated.certificate and is_linear and not stated.said.every_H:
             notes += remarks(found.finding.statement, stated.bound)
@@ -199,14 +228,16 @@ class RateFormula:
             with one_thread():
                 notes += better_orders(found.finding, {name: one.unit for name, one in stated.parameters.items()})
         notes += _kept_numbers(found, stated)
-        return notes + _at_several(found) + self._for_every_count()
+        return notes + _at_several(found) + self._for_every_count() + self._advantages + other
 
     def _caveats(self) -> list[str]:
-        """The notes that can change a decision: an empty bound, and the numbers that stay, with one remedy."""
+        """The notes that can change a decision: a weak bound, the numbers that stay, and a second theorem."""
         stated, found = self._required, self.found
         assert found is not None
+        if self._advantages:  # no failure and no remedy for what the second theorem covers
+            found = _without_freed(found, cast(TheoremOfLemmas, self._in_lemmas[0]))
         notes = [why_empty(stated), *_only_given(found), *what_to_try(found, most=1), *_at_several(found)]
-        return list(filter(None, notes))
+        return list(filter(None, [*notes, about_growing_noise(stated), *self._advantages]))
 
     @property
     def _warnings(self) -> list[str]:
@@ -214,19 +245,10 @@ class RateFormula:
         notes += self._about_graph
         return [f"{note[0].upper()}{note[1:]}." for note in notes]
 
-    def _beside_the_page(self, warnings: list[str]) -> list[str]:
-        """The warnings, without a failure or a remedy for the parameters that the page's own theorem covers."""
-        if not self.certificate or isinstance(self._in_lemmas, str) or not (freed := self._in_lemmas[0].freed):
-            return warnings
-        names = listed(freed)
-        failure, remedy = f"Proved only for the given {names}:", f"For {names}, try "
-        instead = f"This bound is for the given {names}. The page proves another one for a range of values."
-        return [instead if note.startswith(failure) else note for note in warnings if not note.startswith(remedy)]
-
-    def _short(self, lines: int = ROOM, has_page: bool = False) -> str:
+    def _short(self, lines: int = ROOM) -> str:
         if not self.stated:
             return in_columns(str(self))
-        return on_one_screen(self.stated, self._beside_the_page(self._warnings) if has_page else self._warnings, lines)
+        return on_one_screen(self.stated, self._warnings, lines)
 
     def __str__(self) -> str:
         if self.stated is None:
@@ -242,26 +264,31 @@ class RateFormula:
             return data
         several = self._kept("several", lambda: {str(value): one.to_dict() for value, one in self.several.items()})
         more = {"empty": bool(why_empty(self.stated)), "notes": self._notes + self._about_graph, "several": several}
+        if isinstance(self.stated, TheoremOfLemmas) or self._advantages:
+            more["alternative"] = cast(Theorem, self.alternative).to_dict()
         return data | self.stated.to_dict() | more
 
-    def latex(self, proof: bool | None = None) -> Latex:
-        """The rule, the assumptions, the theorem, its complexity, and a proof.
+    def latex(self, proof: bool | None = None, width: str = "page") -> Latex:
+        """The rule, the assumptions, this theorem, its complexity, and a proof.
 
-        Where lemmas are found, the proof is written line by line, as in a paper.  Its theorem has other constants, and
-        a remark compares it with this one.  Otherwise the proof gives V and the inequality of one round.
-        ``proof=False`` gives this theorem alone.  A conjecture has no proof.
+        Where lemmas are found, the proof is written line by line, as in a paper.  If they prove only the
+        :attr:`alternative`, the page states that too, and cites the certificate for this theorem.  Without lemmas, the
+        proof gives V and the inequality of one round.  A conjecture has no proof, and ``proof=False`` leaves it out.
+        ``width="column"`` breaks the formulas for a two-column paper.
         """
         if proof is False:
-            return Latex.of([theorem_of_page(self._required)])
-        return self._with_multipliers() if isinstance(self._in_lemmas, str) else Latex.of(self._in_lemmas[1])
+            return self._required.latex(width=width)
+        lemmas = self._in_lemmas
+        return at_width(self._with_multipliers().blocks if isinstance(lemmas, str) else lemmas[1], width)
 
     def _with_multipliers(self) -> Latex:
-        """The page with the search's own proof."""
-        return Latex.of([theorem_of_page(self._required), *self._proof_page()])
+        """The page with the search's own theorem and proof."""
+        return Latex.of([*statement_of_page(self._of_search), *self._proof_page()])
 
     @cached_property
-    def _in_lemmas(self) -> tuple[TheoremOfLemmas, list[Block]] | str:
-        """The theorem of the lemmas and its page, or why there is none."""
+    def _in_lemmas(self) -> InLemmas:
+        if self._lemmas:
+            return self._lemmas
         try:
             theorem = self.stated if isinstance(self.stated, TheoremOfLemmas) else by_lemmas(self._required)
             return theorem, page_of_lemmas(theorem)
@@ -288,15 +315,15 @@ class RateFormula:
         if theorem.shortfall.worse:
             orders = "worse orders"
         wider = listed([theorem.parameters[name].written() for name in theorem.freed] or [""])
-        return f"the page proves a theorem with {orders} line by line{f', for all {wider}' * bool(wider)}."
+        version = f"a version with {orders} line by line{f', for all {wider}' * bool(wider)}"
+        return f"the page states this theorem, and proves {version}."
 
     def _proof_page(self) -> list[Block]:
-        if isinstance(self.stated, TheoremOfLemmas):
-            return []
-
         def page() -> list[Block]:
             finding = self.finding
-            return [proof_of_page(self._required, finding.proof, finding.template)] if finding and finding.proof else []
+            return (
+                [proof_of_page(self._of_search, finding.proof, finding.template)] if finding and finding.proof else []
+            )
 
         if not self._shelf:
             return page()
@@ -326,6 +353,10 @@ def _at_several(found: SearchResult) -> list[str]:
         return []
     values = listed(list(map(str, found.several)))
     return [f"proved at {varied_integer(found.finding.template.question)} = {values}, each with its own constants"]
+
+
+def _without_freed(found: SearchResult, theorem: TheoremOfLemmas) -> SearchResult:
+    return found._replace(fixed={name: why for name, why in found.fixed.items() if name not in theorem.freed})
 
 
 def _only_given(found: SearchResult) -> list[str]:
@@ -359,9 +390,12 @@ def _worded(certificate: Data, question: Question) -> Theorem:
         theorem = theorem_of(certificate, question.method, question.measure)
         if LEMMAS in certificate:
             theorem = theorem_of_lemmas(theorem, certificate[LEMMAS])
-            require_agreement(theorem.statement_text, theorem)
     except Disagreement as why:
         raise FalseTheorem(f"a proved theorem was worded wrongly, and we refuse {why}") from None
+    return _tested(theorem)
+
+
+def _tested(theorem: Theorem) -> Theorem:
     if instance := theorem.counterexample():
         raise FalseTheorem(f"a proved theorem is false as it would be printed, on {instance}: {theorem}")
     return theorem
@@ -464,7 +498,7 @@ def _search_in_lemmas(round: ScriptedRound, take: Take, seconds: float) -> RateF
         page_of_lemmas(theorem)  # only a proof that can be printed replaces the search's
     except (NoProof, NoLemmas, Unsupported):
         return None
-    if not theorem.replaces_first:
+    if not theorem.covers_growth:
         return None
     kept = {name: why for name, why in found.fixed.items() if name not in theorem.freed}
     formula = formula_from(SearchResult(found.finding._replace(certificate=theorem.certificate), {}, kept))
@@ -480,7 +514,21 @@ def _search(round: ScriptedRound, take: Take, seconds: float, decreases: bool) -
     except NoProof as why:
         return RateFormula(Standing.NONE, str(why), cut_short=tuple(clock.cut_short))
     formula = _for_decreasing_steps(found) if decreases else formula_from(found)
-    return replace(formula, cut_short=tuple(clock.cut_short))
+    return _with_better_theorem(replace(formula, cut_short=tuple(clock.cut_short)))
+
+
+def _with_better_theorem(formula: RateFormula) -> RateFormula:
+    """Seek a proof in lemmas, and state its theorem if that is better than the search's."""
+    if not (formula.certificate and formula.found):
+        return formula
+    lemmas = formula._in_lemmas
+    if isinstance(lemmas, str) or not lemmas[0].replaces_first:
+        return replace(formula, _lemmas=lemmas)
+    theorem, _ = lemmas
+    search_result = _without_freed(formula.found, theorem)
+    has_freed_all = theorem.freed and not search_result.fixed
+    stages = tuple(stage for stage in formula.cut_short if not (has_freed_all and stage is Stage.PARAMETERS))
+    return replace(formula, stated=_tested(theorem), found=search_result, cut_short=stages, _lemmas=lemmas)
 
 
 def _for_decreasing_steps(found: SearchResult) -> RateFormula:

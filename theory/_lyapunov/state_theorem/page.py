@@ -17,9 +17,14 @@ def setting_of(wording: Wording) -> Setting:
     return Setting(wording.statement, parameters=wording.open_hypers)
 
 
-def theorem_of_page(wording: Wording, cites_setting: bool = False) -> Environment:
-    """The theorem or the conjecture."""
+def statement_of_page(wording: Wording) -> list[Block]:
+    """The algorithm, the numbered assumptions, and the theorem that cites them."""
     setting = setting_of(wording)
+    return [*setting.algorithm(), *setting.assumptions(), theorem_of_page(wording, setting)]
+
+
+def theorem_of_page(wording: Wording, setting: Setting) -> Environment:
+    """The theorem or the conjecture."""
     ties = [f"{in_latex(name)} = {wording.written(tie, latex=True)}" for name, tie in wording.ties().items()]
     if wording.is_weighted:
         ties += [rf"W = \sum_{{j<H}} {wording.fade_as_factor(latex=True)}^j"]
@@ -33,7 +38,7 @@ def theorem_of_page(wording: Wording, cites_setting: bool = False) -> Environmen
         region=region,
         first_round=wording.bound.first_in_latex,
         kind="theorem" if wording.certificate else "conjecture",
-        cites_setting=cites_setting,
+        cites_setting=True,
     )
     return Environment(stated.kind, [*stated.blocks, *_complexity(wording), *_with_decreasing_steps(wording, setting)])
 
@@ -41,7 +46,7 @@ def theorem_of_page(wording: Wording, cites_setting: bool = False) -> Environmen
 def _remarks(wording: Wording) -> Iterator[str]:
     """Which letters are whole numbers, and which are the unknown constants of a conjecture."""
     if counts := [f"${in_latex(name)}$" for name in wording.counts]:
-        yield f"{listed(counts)} {'is a whole number' if len(counts) == 1 else 'are whole numbers'}"
+        yield f"{listed(counts)} {'is an integer' if len(counts) == 1 else 'are integers'}"
     if not wording.certificate:
         yield "$c$ is small enough and $C$ large enough"
 

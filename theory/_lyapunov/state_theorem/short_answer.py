@@ -12,8 +12,8 @@ from verify_rates.theory._symbolic.assumptions.sentences import listed
 
 SOURCES = {  # of a term of the floor, by its constant
     "sigma2": "noise",
-    "zeta2_sup": "unequal data",
-    "zeta2_star": "unequal data",
+    "zeta2_sup": "heterogeneity",
+    "zeta2_star": "heterogeneity",
     "G2": "size of the gradients",
     "Delta2": "compression",
 }

@@ -51,6 +51,13 @@ def why_empty(theorem: Theorem) -> str:
     return ""
 
 
+def about_growing_noise(theorem: Theorem) -> str:
+    """The lemma for every H bounds noise_growth/H by noise_growth.  A proof in lemmas does not need it."""
+    if not (theorem.sums_local_steps and theorem.problem.get("noise_growth")):
+        return ""
+    return "the order in H may not be the best: this proof does not average the growing noise over the local steps"
+
+
 def about_time(stages: Sequence[Stage]) -> str:
     """The stages in which the time ran out, and how to give them more."""
     sought = listed([str(stage) for stage in stages])

@@ -15,10 +15,11 @@ from verify_rates.theory._lyapunov.prove_theorem.statement import RateStatement
 from verify_rates.theory._lyapunov.state_theorem.agreement import require_agreement
 from verify_rates.theory._lyapunov.state_theorem.attack import KNOWN, Attack, Trial
 from verify_rates.theory._lyapunov.state_theorem.checker_verdict import Data, Measure, checked, conjectured
-from verify_rates.theory._lyapunov.state_theorem.page import theorem_of_page
+from verify_rates.theory._lyapunov.state_theorem.page import statement_of_page
 from verify_rates.theory._lyapunov.state_theorem.text_parser import printed_in
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 from verify_rates.theory._symbolic.assumptions.record import Key
+from verify_rates.theory._typeset.columns import at_width
 from verify_rates.theory._typeset.text import Latex
 
 
@@ -124,11 +125,11 @@ class Theorem(Wording):
             **({"decreasing steps": self.decreasing.to_dict()} if self.decreasing else {}),
         }
 
-    def latex(self, proof: bool | None = None) -> Latex:
+    def latex(self, proof: bool | None = None, width: str = "page") -> Latex:
         """The rule, the assumptions, the theorem and its complexity.  The proof is its certificate."""
         if proof:
             raise Unsupported("a stored theorem has no written proof; formula() of a rate writes one")
-        return Latex.of([theorem_of_page(self)])
+        return at_width(statement_of_page(self), width)
 
     def _repr_markdown_(self) -> str:
         return self.latex(proof=False).markdown

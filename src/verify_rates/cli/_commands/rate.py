@@ -57,8 +57,10 @@ class _InGroups(Command):
 @click.argument("method")
 @PAIRS
 @assumptions_of(Analysis.RATE)
-@click.option("--target", type=NUMBER, metavar="EPS", help="Tune the step size, so that the bound reaches EPS soonest.")
-@click.option("--rounds", type=COUNT, metavar="K", help="Make the bound least after K rounds.")
+@click.option(
+    "--target", type=NUMBER, metavar="EPS", help="Tune the learning rate, so that the bound reaches EPS soonest."
+)
+@click.option("--rounds", type=COUNT, metavar="K", help="Make the bound least after K communication rounds.")
 @click.option("--factor", type=NUMBER, metavar="Q", help="Prove the bound with this factor.")
 @click.option(
     "--initial-value",
@@ -82,7 +84,7 @@ class _InGroups(Command):
 def rate(
     method: str, pairs: Sequence[str], certificate: str | None, files: Sequence[str], as_json: bool, **given: Any
 ) -> int:
-    """Prove a method's rate and its noise floor, for every number of rounds.
+    """Prove a method's convergence rate and noise floor, for all rounds.
 
     \b
     rate ef_sgd gamma=0.01/L --mu 0.1 --delta 0.5 --sigma2 1 --zeta2-star 1 --workers 16
@@ -137,7 +139,7 @@ def _print_theorem(formula: theorems.RateFormula, answer: Rate, seconds: InSecon
             click.echo(f"\n{seconds}", err=paper.as_json)
         return
     time = f"\n{in_columns(str(seconds))}" if seconds else ""
-    theorem = formula._short(ROOM - time.count("\n"), has_page=bool(paper.path or paper.proof))
+    theorem = formula._short(ROOM - time.count("\n"))
     print_short(theorem + time, *_on_the_proof(bool(formula.certificate), paper))
 
 

@@ -17,6 +17,7 @@ from verify_rates.errors import Unsupported, UsageError
 
 with later():
     from verify_rates.theory._closed_forms import formula as formulas
+    from verify_rates.theory._typeset.columns import at_width
 
 if TYPE_CHECKING:
     from verify_rates.theory._closed_forms.formula import Formula
@@ -32,6 +33,9 @@ WITHOUT_FORMULA = (
 OPTIONS = (
     click.option(
         "--latex", type=OUTPUT, metavar="FILE", help="Write the theorem as a page of LaTeX; that of rate has its proof."
+    ),
+    click.option(
+        "--width", type=click.Choice(["column", "page"]), help="column sets the LaTeX for a two-column paper."
     ),
     click.option("--proof", is_flag=True, help="The page must have a proof. Without --latex it is printed."),
     click.option("--formula", is_flag=True, help="Find the answer as a formula, and the region in which it holds."),
@@ -70,12 +74,16 @@ class PaperOptions:
     seconds: float | None
     as_json: bool
     details: bool = True  # the long text is printed
+    width: str | None = None
 
     @staticmethod
     def taken_from(options: dict, as_json: bool, has_proof: bool = False) -> PaperOptions:
         """Take them out of a command's options.  ``has_proof``: the answer has a proof without a formula."""
         path, proof, formula, seconds = map(options.pop, ("latex", "proof", "formula", "formula_seconds"))
-        paper = PaperOptions(path, proof, formula, seconds, as_json, options.pop("details", True) or as_json)
+        details = options.pop("details", True) or as_json
+        paper = PaperOptions(path, proof, formula, seconds, as_json, details, options.pop("width", None))
+        if paper.width and paper.path is None and not paper.proof:
+            raise UsageError("--width is that of the LaTeX; give --latex FILE.")
         if paper.proof and not (paper.formula or has_proof):
             raise UsageError(
                 "--proof needs --formula here; the command rate also has a proof for given parameter values."
@@ -119,6 +127,7 @@ class PaperOptions:
         return formula.ok and (not self.proof or formula.standing is formulas.Standing.PROVED)
 
     def _put(self, latex: Latex) -> None:
+        latex = at_width(latex.blocks, self.width or "page")
         if self.path is not None:
             latex.save(self.path)
             say(f"wrote {self.path}; pdflatex compiles it.")

@@ -1,17 +1,15 @@
 """A number that cannot become a letter stays.  There is a theorem all the same, and it says what was in the way."""
 
 import inspect
-from types import SimpleNamespace
 from typing import NamedTuple
 
 import pytest
 from late_and_local import Late, Local, Models, Momentum, found
 
 import verify_rates as vr
-from verify_rates.theory._closed_forms.formula import Standing
 from verify_rates.theory._lyapunov.find_theorem import search
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
-from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula, formula_from
+from verify_rates.theory._lyapunov.state_theorem.answer import formula_from
 
 ONE_WORKER = {"functions": "smooth", "sigma2": 1, "n": 1}
 
@@ -166,18 +164,3 @@ def test_h_and_tau_are_whole_whatever_their_annotation():
         vr.rate(method, {"gamma": 1e-3, "tau": 100}, **ONE_WORKER) for method in (late_by_a_float, "delayed_sgd")
     )
     assert as_float.floor == pytest.approx(as_int.floor, rel=1e-3)
-
-
-def test_the_answer_reports_no_failure_for_a_parameter_that_the_page_covers():
-    notes = ["Proved only for the given alpha: no single proof was found.", "For alpha, try one worker.", "Cut short."]
-
-    def beside(freed):
-        formula = RateFormula(Standing.PROVED, "", SimpleNamespace(certificate={"format": 1}))
-        vars(formula)["_in_lemmas"] = SimpleNamespace(freed=freed), []
-        return formula._beside_the_page(notes)
-
-    assert beside([]) == beside(["beta"]) == notes
-    assert beside(["alpha"]) == [
-        "This bound is for the given alpha. The page proves another one for a range of values.",
-        "Cut short.",
-    ]

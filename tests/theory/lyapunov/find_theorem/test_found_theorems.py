@@ -58,7 +58,7 @@ def assert_prints_its_certificate(formula):
         point["omega"] = point["root_omega"] ** -2 - 1
     if "root_n" in point:
         point["n"] = point["root_n"] ** -2
-    bound = certificate["bound"]
+    bound = certificate.get("lemmas", certificate)["bound"]
     start, floor = (sum(expression(c, point) * point[k] for k, c in bound[part].items()) for part in ("start", "floor"))
     is_last = certificate["take"] == "last"
     checked = floor + start * (expression(bound["factor"], point) ** (5 - certificate["lag"]) if is_last else 0.2)

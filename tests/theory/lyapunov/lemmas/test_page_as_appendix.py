@@ -61,7 +61,8 @@ def test_a_term_that_is_covered_at_both_ends_of_a_range_is_not_called_worse():
 def test_assumptions_come_before_the_theorem_and_statements_before_proofs():
     page = Latex.of(page_of_lemmas(proved("ef_sgd.nonconvex")))
     parts = re.findall(r"\\textbf\{(Algorithm|Assumptions|Lemma|Proof of)|\\begin\{(theorem|proof)\}", page)
-    assert list(map("".join, parts)) == ["Algorithm", "Assumptions", "theorem", *["Lemma", "proof"] * 3, "Proof of"]
+    theorems = ["theorem", "proof", "theorem"]  # the certificate proves the first
+    assert list(map("".join, parts)) == ["Algorithm", "Assumptions", *theorems, *["Lemma", "proof"] * 3, "Proof of"]
     assert re.search(r"\\item\[\(A3\)\] [^\n]*1 - \\delta", page) and re.search(r"\(compressor\) .* See \(A3\)", page)
 
 

@@ -6,10 +6,9 @@ from fractions import Fraction
 
 import pytest
 from click.testing import CliRunner
-from for_lemmas import NONCONVEX, TARGETS, proved, stored, unchecked
+from for_lemmas import TARGETS, proved, stored, unchecked
 from with_tex import compiled
 
-import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.theory._lyapunov.lemmas.scalars import NoLemmas
 from verify_rates.theory._lyapunov.proof_text.weights import NamedWeights
@@ -65,7 +64,8 @@ def test_a_users_parameter_becomes_a_letter():
     theorem = proved("gentle_feedback")
     assert theorem.freed == ["alpha"] and "0 < alpha <= 1" in theorem.conditions()
     assert theorem.bound.limits[0].powers == {"alpha": 1, "delta": 1, "L": -1}
-    assert r"For $\alpha = \frac{1}{2}$" in page("gentle_feedback")
+    first, _, second = page("gentle_feedback").partition("a second theorem")
+    assert r"with $\alpha = 0.5$" in first and r"gentle\_feedback. Its step" in second
 
 
 @pytest.mark.slow
@@ -86,13 +86,6 @@ def test_the_command_writes_the_lines_into_the_page_and_the_certificate(tmp_path
     assert "(descent lemma)}" in (tmp_path / "page.tex").read_text()
     assert "lemmas" in json.loads((tmp_path / "proof.json").read_text())
     assert CliRunner().invoke(main, ["check-certificate", paths[1]]).exit_code == 0
-
-
-@pytest.mark.slow
-def test_the_theorem_alone_is_that_of_the_search():
-    formula = vr.rate("gd", {"gamma": 0.1}, **NONCONVEX).formula()
-    assert "Remark" in formula.latex() and "Remark" not in formula.latex(proof=False)
-    assert "lemmas" in formula.certificate_of_page and "lemmas" not in formula.certificate
 
 
 @pytest.mark.parametrize(

@@ -4,6 +4,7 @@ statements    the method as the lemmas take it: without roots, and with letters 
 formulas      a certificate's formulas as monomials, and in LaTeX
 orders        compares the two bounds
 theorem       chooses a proof, has the checker accept it, and words its theorem
+alternative   what an answer says about the theorem that it does not state
 notation      the vectors and terms of the accepted lines in LaTeX; moves explains each move
-page          the theorem, the remark on the other bound, and the proof
+page          the better theorem, the other one, and the proof
 """

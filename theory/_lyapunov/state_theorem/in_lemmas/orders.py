@@ -52,6 +52,19 @@ class Shortfall(NamedTuple):
         return len(self.limits) + len(self.terms) + len(self.progress)
 
 
+def is_sharper(bound: LetterBound, other: LetterBound) -> bool:
+    """Whether the bound has the terms and the limits of the other, and none of its constants is worse."""
+
+    def are_below(lows: Sequence[Monomial], highs: Sequence[Monomial]) -> bool:
+        are_paired = (
+            low.powers == high.powers and low.size <= high.size for low, high in zip(lows, highs, strict=True)
+        )
+        return len(lows) == len(highs) and all(are_paired)
+
+    pairs = (bound.start, other.start), (bound.floor, other.floor), (other.limits, bound.limits)
+    return (bound.first, bound.progress) == (other.first, other.progress) and all(itertools.starmap(are_below, pairs))
+
+
 class Orders:
     """Compares bounds with ``other``.  ``vanishing`` has 1 - u for each share u, and ``fixed`` count as constants."""
 
@@ -86,6 +99,11 @@ class Orders:
                 if not self._is_below(term, others, [*small, *(ONE / one for one in constants)]):
                     return list(ends)
         return None
+
+    def is_slower(self, bound: LetterBound) -> bool:
+        """Whether its iteration complexity, or the floor that no step size removes, is worse by a power of a share."""
+        pairs = (bound.rounds, self.other.rounds), (bound.lasting, self.other.lasting)
+        return any(self._ends(term, others, ()) == [] for terms, others in pairs for term in terms)
 
     def shortfall(self, bound: LetterBound) -> Shortfall:
         """The terms are compared where both theorems allow the step size."""

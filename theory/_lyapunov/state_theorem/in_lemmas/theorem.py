@@ -6,7 +6,7 @@ import itertools
 import json
 import math
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property
 from statistics import fmean
@@ -31,7 +31,7 @@ from verify_rates.theory._lyapunov.state_theorem.checker_verdict import (
     seal,
 )
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.formulas import Formulas
-from verify_rates.theory._lyapunov.state_theorem.in_lemmas.orders import Orders, Shortfall
+from verify_rates.theory._lyapunov.state_theorem.in_lemmas.orders import Orders, Shortfall, is_sharper
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.statements import Subject, complements_of, subjects
 from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, Monomial, factor
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, theorem_of
@@ -70,8 +70,8 @@ def _bound(problem: Mapping[str, object], take: str, lemmas: Claimed) -> LetterB
     return LetterBound(limits, progress, int(take != "last"), terms(bound["start"]), terms(bound["floor"]))
 
 
-def _orders(first: Wording, fields: Statement) -> Orders:
-    """The letters for which the first theorem has numbers count as constants."""
+def _orders(first: Wording, fields: Statement, other: LetterBound) -> Orders:
+    """Compares bounds with ``other``.  The letters for which the first theorem has numbers count as constants."""
     formulas = Formulas(fields["problem"])
     known = {"H", *first.parameters, *(parameter.name for parameter in first.said.parameters)}
     shares, vanishing, fixed = [], [], []
@@ -82,7 +82,7 @@ def _orders(first: Wording, fields: Statement) -> Orders:
             vanishing.append(rest)
         else:
             fixed += [share, rest]
-    return Orders(first.bound, shares, vanishing, fixed)
+    return Orders(other, shares, vanishing, fixed)
 
 
 def _fields(theorem: Wording) -> list[str]:
@@ -112,13 +112,32 @@ class TheoremOfLemmas(Theorem):
     def proved_bound(self) -> LetterBound:
         return _bound(self.subject["problem"], self.said.take, self.lemmas)
 
+    def _compared_with(self, other: LetterBound) -> Orders:
+        assert self.first is not None
+        fields: Statement = {**self.subject, "complements": complements_of(cast(Statement, self.certificate))}
+        return _orders(self.first, fields, other)
+
     @cached_property
     def shortfall(self) -> Shortfall:
         """Where it is worse than the first theorem."""
         assert self.first is not None
-        assert self.certificate is not None
-        fields: Statement = {**self.subject, "complements": complements_of(cast(Statement, self.certificate))}
-        return _orders(self.first, fields).shortfall(self.bound)
+        return self._compared_with(self.first.bound).shortfall(self.bound)
+
+    @cached_property
+    def has_better_order(self) -> bool:
+        """Whether the first theorem's step size, progress or floor is worse by a power of a parameter.
+
+        That must show in the complexity: a longer step gains nothing if a term of the start grows in its place.
+        """
+        assert self.first is not None
+        orders, bound = self._compared_with(self.bound), self.first.bound
+        return bool(orders.shortfall(replace(bound, start=[])).worse) and orders.is_slower(bound)
+
+    @property
+    def is_sharper(self) -> bool:
+        """Whether it has the parameters of the first theorem, and is at least as good term by term."""
+        assert self.first is not None
+        return not self.freed and is_sharper(self.bound, self.first.bound)
 
     @property
     def freed(self) -> list[str]:
@@ -127,10 +146,33 @@ class TheoremOfLemmas(Theorem):
         return [name for name in self.parameters if name not in self.first.parameters]
 
     @property
-    def replaces_first(self) -> bool:
+    def covers_growth(self) -> bool:
         """Whether it covers every factor of growth where the first theorem has a number, and has no worse order."""
         frees_growth = any(str(self.problem.get(name)) in self.freed for name in GROWTHS)
         return frees_growth and not self.shortfall.worse
+
+    @property
+    def _assumes_more(self) -> bool:
+        assert self.first is not None
+        needs_everywhere = "zeta2_sup" in self.problem and not self.said.bounds_heterogeneity_at_start
+        if needs_everywhere and self.first.said.bounds_heterogeneity_at_start:
+            return True
+        has_ranges = all(self.parameters.get(name) == interval for name, interval in self.first.parameters.items())
+        return not has_ranges or not self.problem.keys() <= self.first.problem.keys()
+
+    @property
+    def replaces_first(self) -> bool:
+        """Whether it is the better theorem: it gains an order or every constant, and loses no order.
+
+        It may lose a factor such as 1 - delta, but only in a term that a shorter step removes.  A further
+        parameter alone is no reason, since that can raise the constants thousands of times at the given value.
+        """
+        if self.covers_growth:
+            return True
+        loses_convergence = any(one.monomial in self.bound.lasting for one in self.shortfall.at_ends)
+        if self.shortfall.worse or loses_convergence or self._assumes_more:
+            return False
+        return self.is_sharper or self.has_better_order
 
     @property
     def sums_local_steps(self) -> bool:
@@ -147,7 +189,9 @@ def theorem_of_lemmas(first: Wording, lemmas: Mapping[str, object]) -> TheoremOf
     certificate = {**(first.certificate or {}), LEMMAS: lemmas}
     certificate["sha256"] = seal(certificate)
     said, question, subject = checked_lemmas(certificate, first.question.method, first.question.measure)
-    return TheoremOfLemmas(said, question, certificate, cast(Statement, subject), first)
+    theorem = TheoremOfLemmas(said, question, certificate, cast(Statement, subject), first)
+    require_agreement(theorem.statement_text, theorem)
+    return theorem
 
 
 def as_printed(certificate: Data, measure: Measure | None = None) -> str | None:
@@ -156,10 +200,9 @@ def as_printed(certificate: Data, measure: Measure | None = None) -> str | None:
         return None
     try:
         first = theorem_of(certificate, measure=measure)
-        if LEMMAS in certificate and first.question.setting.grows:
+        if LEMMAS in certificate:
             second = theorem_of_lemmas(first, certificate[LEMMAS])
             if second.replaces_first:
-                require_agreement(second.statement_text, second)
                 return second.statement_text
     except (Unsupported, Refused):
         return None
@@ -177,7 +220,7 @@ def _log_of_constants(bound: LetterBound) -> float:
 
 def _best_draft(first: Wording, subject: Subject) -> Draft:
     """Choose a proof by its orders, its length and its constants.  Then choose the weights of its lemmas."""
-    orders = _orders(first, subject.fields)
+    orders = _orders(first, subject.fields, first.bound)
 
     def bound_in(draft: Draft) -> LetterBound:
         return _bound(subject.fields["problem"], subject.fields["take"], bound_of(draft))

@@ -22,9 +22,22 @@ from verify_rates.checks._base.ignored_symbols import letters_of
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, _NameOf, get_method
+from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
+from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
 from verify_rates.theory._time_complexity.law import ROUNDS, Law, renamed
+from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
 from verify_rates.theory._timeline.tasks.periods import constants, words_used
 from verify_rates.theory.claims import Claim, Setting
+
+# The assumptions of a theorem that a claim can state, each with the values that mean the same in both.
+CLAIMABLE: dict[str, list[object]] = {
+    **{name: [symbol(name)] for name in ("L", "zeta2_sup", "delta", "omega")},
+    **{name: [symbol(name), 0] for name in ("mu", "sigma2", "zeta2_star")},
+    "functions": ["smooth", "smooth_strongly_convex"],
+    "n": [symbol("n"), 1],
+    "sampled": [symbol("m")],
+    "mixing": [(-symbol("s"), symbol("s"))],
+}
 
 
 def examine(
@@ -94,4 +107,23 @@ def claim_of_law(law: Law, method: Method) -> Claim:
         when=tuple(f"{one.lhs} {one.rel_op} {one.rhs}" for one in conditions),
         setting=setting,
         source="derived",
+    )
+
+
+def claim_of_theorem(theorem: Theorem, method: Method) -> Claim:
+    """Restate a theorem for constant steps as a claim about this method.  Unsupported if an assumption is lost."""
+    said, problem = theorem.said, theorem.problem
+    has_usual_problem = all(value in CLAIMABLE.get(name, ()) for name, value in problem.items())
+    has_usual_step = not (said.operators or said.states_conditions or said.scale or "others" in said.problem)
+    has_clash = {"delta", "omega"} <= problem.keys() or {"m", "s"} & theorem.hyper.keys()
+    if has_clash or not (has_usual_problem and has_usual_step and said.is_usual_measure):
+        raise Unsupported("a claim with the assumptions of this theorem")
+    law = law_of_theorem(theorem)
+    claim = claim_of_law(law, method)
+    workers = 1 if problem["n"] == 1 else "any"
+    return replace(
+        claim,
+        lets={**{name: str(value) for name, value in law.numbers.items()}, **claim.lets},
+        when=claim.when if theorem.steps == 1 else (*claim.when, f"N % {theorem.steps} == 0"),
+        setting=replace(claim.setting, functions=problem["functions"], n=workers, one_matrix=said.one_matrix),
     )
