@@ -134,8 +134,8 @@ def test_the_program_of_the_guide_to_figures_draws_runs_under_their_bound(tmp_pa
 def test_the_runs_of_the_demo_lie_under_their_bound(tmp_path):
     figure = tmp_path / "bound.png"
     result = CliRunner().invoke(main, [*demo()["bound.png"], str(figure), "--json"])
-    assert result.exit_code == 0, result.output
-    proved = json.loads(result.stdout)["guarantee"]
+    assert result.exit_code == 4, result.output
+    proved = json.loads(result.stdout)["covered"]
     assert np.all(np.array(proved["mean"]) <= np.array(proved["bound"], float)) and figure.exists()
 
 

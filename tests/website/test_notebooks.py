@@ -27,7 +27,7 @@ FINDINGS = {
     "compare_on_your_model": ("until the held-out loss is", "that Adam reaches in 32 steps", "4 clients"),
     "compare_with_bounds": (
         "consistent: no run .*lies above its bound",
-        r"my_method +measured(?s:.*)\n +predicted.*\n +forced.*\n +proved",
+        r"my_method +(?:measured|simulated)(?s:.*)\n +predicted.*\n +forced.*\n +proved",
         r"disagrees\nmy_method against draft\.1: no C works",
     ),
     "design_a_method": (

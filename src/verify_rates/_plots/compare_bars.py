@@ -38,7 +38,7 @@ NO_BREAK = "\N{NO-BREAK SPACE}"
 FIRST, UNDECIDED, OTHER = house.ORANGE, "#f7c4a8", "#c8c8c8"
 FIRST_IN_TEXT = "#c24e08"
 MEANINGS = {FIRST: "fastest, or tied for first", UNDECIDED: "first place undecided"}
-DEALT = {Split.AT_RANDOM: "IID split", Split.BY_LABEL: "sorted by label"}
+DEALT = {Split.AT_RANDOM: "split at random", Split.BY_LABEL: "sorted by label"}
 
 
 def bars_figure(races: Sequence[Race], network: str, width: float) -> Figure:
@@ -101,7 +101,7 @@ def _lines(text: str) -> int:
 
 
 def _heading(race: Race, task: str, width: float) -> str:
-    dealt = f"{race.workers.capitalize()} ({DEALT[race.split]})" if race.workers and race.split else ""
+    dealt = f"{race.workers[0].upper()}{race.workers[1:]} ({DEALT[race.split]})" if race.workers and race.split else ""
     return _filled(". ".join(filter(None, [dealt, task])), TITLE_LETTERS_AN_INCH * width)
 
 

@@ -48,7 +48,9 @@ def short_map(result: Map) -> str:
             tables = [line for row in rows[:problems] for line in _lay_out_panels(result, row, is_short=True)]
         remarks = [*list(findings(result, rows, problems))[:max_findings], describe_modelling(result)]
         if problems < len(rows) or max_findings or not tables:
-            remarks.append("The details have the other tables, findings and warnings.")
+            remarks.append("The details have more tables and findings.")
+        if max_findings:  # as one paragraph, more of them fit
+            remarks = [" ".join(remarks)]
         closing = [*(wrapped(line, later="  ") for line in remarks), *result.advice, f"{Hint.WHOLE_COMPARISON}."]
         return paragraphs(opening, tables, closing, gap=gap)
 
@@ -56,7 +58,7 @@ def short_map(result: Map) -> str:
         for problems in range(len(rows), 0, -1):
             for gap in (True, False):
                 yield layout(problems, has_tables=True, max_findings=None, gap=gap)
-        for max_findings in (4, 3, 2, 1):
+        for max_findings in (6, 5, 4, 3, 2, 1):
             for gap in (True, False):
                 yield layout(problems=1, has_tables=True, max_findings=max_findings, gap=gap)
         for gap in (True, False):
@@ -175,17 +177,14 @@ def findings(result: Map, rows: Sequence[Sequence[Panel]], problems: int) -> Ite
     """Say what could change the answer, and what the prediction and the bound make of the first so many problems."""
     caveats = list_map_caveats([race_of(row[0]) for row in rows], result.rivals)
     yield from (caveat for caveat in caveats if caveat.startswith(WARNING))  # a short answer drops the last findings
-    for first, *others in rows[:problems]:
-        if not first.cells_with_time:
-            continue
-        comparisons = [_compare_with_runs(panel, first) for panel in others]
-        for sentence in [
-            *_explain_best_cell(first),
-            *_warn_of_rivals(first),
-            *comparisons,
-            *_warn_of_edges(result, first),
-        ]:
-            yield _end_sentence(sentence, first, len(rows))
+    with_time = [row for row in rows[:problems] if row[0].cells_with_time]
+    for runs, *_ in with_time:
+        for sentence in [*_explain_best_cell(runs), *_warn_of_rivals(runs), *_warn_of_edges(result, runs)]:
+            yield _end_sentence(sentence, runs, len(rows))
+    yield from (caveat for caveat in caveats if not caveat.startswith(WARNING))
+    for runs, *others in with_time:
+        for panel in reversed(others):  # the bound comes first, since a short answer may lack its table
+            yield _end_sentence(_compare_with_runs(panel, runs), runs, len(rows))
     studies = [study for row in rows[:problems] for study in row[0].studies]
     yield from warn_of_step_sizes([point for study in studies for point in study.points])
     # A study has an `origin` or a `bound_accuracy` if its bound was asked for.
@@ -198,7 +197,6 @@ def findings(result: Map, rows: Sequence[Sequence[Panel]], problems: int) -> Ite
         yield f"No time is proved for {join_with_and(list(dict.fromkeys(unproved)))}."
     if not studies[0].is_measured:
         yield "The steps are predicted on a quadratic model, and only runs show whether that holds."
-    yield from (caveat for caveat in caveats if not caveat.startswith(WARNING))
 
 
 def _explain_best_cell(panel: Panel) -> Iterator[str]:
