@@ -29,6 +29,7 @@ from verify_rates.theory._timeline.transports import DIRECT
 # Outer learning rates and momenta for neural networks.  docs/findings/outer.md has the runs from which they come.
 USUAL_OUTER = (0.7, 0.9)
 OUTER_IF_LATE = ((0.4, 0.7), (0.2, 0.9))
+PROBLEM = "network(shards=iid,batch=8)"  # IID data and minibatches, as in the training of a large model
 ROUNDS = 16  # of DiLoCo set the comparison's target; with fewer, its outer momentum hardly acts
 LEAST_STEPS = 256  # compare's own budget
 MOST_LOCAL_STEPS = 64  # in the comparison; a longer round accumulates gradients, so that the runs stay short
@@ -64,7 +65,7 @@ def next_step(network: Network, advice: Advice) -> NextStep:
         return seconds / advice.batches
 
     # compare takes no table of links.  Unless the user has named an exchange, it gets the one that will train.
-    has_table = np.ndim(network.latency) or np.ndim(network.bandwidth)
+    has_table = any(np.ndim(priced.given[name]) for name in ("latency", "bandwidth"))
     collective = DIRECT if has_table or network.collective == USUAL_COLLECTIVE else network.collective
     compared = priced.replace(**network.slowest_link._asdict(), collective=collective)
     return NextStep(
@@ -113,7 +114,7 @@ def _command(network: prices.Network, advice: Advice, quantiser: str | None) -> 
     diloco = ",".join(f"{name}={value}" for name, value in settings.items())
     co2 = f"H={math.ceil(H * whole['H'] / hyper['H'])},alpha={OUTER_IF_LATE[0][0]}"
     options = {
-        "problem": "network",
+        "problem": PROBLEM,
         "budget": max(LEAST_STEPS, ROUNDS * H),
         "accumulate": batches,
         "workers": given["n"],

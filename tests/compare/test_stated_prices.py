@@ -1,0 +1,29 @@
+"""A comparison says what its prices assume, and where compression saves no time."""
+
+import pytest
+
+import verify_rates as vr
+
+pytestmark = pytest.mark.slow
+
+SMALL = {"problem": "quadratic(d=64, mu=0.5)", "worst_case": False, "engine": "numpy", "jobs": 1}
+
+
+def words(answer):
+    return " ".join(str(answer).split())
+
+
+def test_a_map_names_its_server_the_time_of_compressing_and_the_price_on_gloo():
+    network = {"compute": "200ms", "latency": "1s", "bandwidth": "100Mbit/s"}
+    answer = words(vr.compare("dd_ef_sgd", over={"tau": [0, 2]}, delta=0.125, rivals=False, **network, **SMALL))
+    for phrase in ("an ideal server that adds", "no time for compressing", "s with --collective gloo"):
+        assert phrase in answer
+
+
+@pytest.mark.parametrize(("workers", "saves_time"), [(2, True), (8, False)])
+def test_a_download_that_undoes_quantisation_is_named(workers, saves_time):
+    methods = ["gd", "ef_sgd(compressor=rounded:8)"]
+    answer = vr.compare(methods, workers=workers, latency="1ms", bandwidth="100Mbit/s", **SMALL)
+    plain, quantised = (study.points[0].tuned / study.points[0].tuned_steps for study in answer.studies)
+    assert (quantised < 0.8 * plain) == saves_time
+    assert ("the download is a whole vector" in words(answer)) != saves_time
