@@ -84,6 +84,18 @@ def test_loaders_of_unequal_length(H, collective):
     assert_all_say("rank 2 finishes after 4 steps", job)
 
 
+@COLLECTIVES
+def test_a_finished_run_leaves_no_socket(collective):
+    def job(rank):
+        model, before = network(), len(os.listdir("/dev/fd"))
+        opt = delayed_top_k(model, collective=collective)
+        train(model, opt, [rank], range(3))
+        opt.finish()
+        return len(os.listdir("/dev/fd")) - before
+
+    assert on_ranks(2, job) == [0, 0]
+
+
 def test_schedulers_that_differ():
     def job(rank):
         model = network()

@@ -72,6 +72,21 @@ def test_bfloat16_loses_no_small_update(wire_dtype):
     assert on_ranks(2, job) == 2 * [(1 - 2**-7, 2 if wire_dtype else 4)]
 
 
+def test_memory_that_is_used_again_spoils_no_earlier_state():
+    def steps():
+        for t in range(6):
+            x.grad = (x.detach() + t).sin()
+            opt.step()
+        return x.detach().clone()
+
+    x = torch.linspace(0, 9, 2**17, requires_grad=True)
+    opt = vr.torch_optimizer("dd_ef_sgd", [x], {"lr": 0.1, "tau": 2}, compressor="topk:10%")
+    steps()
+    state, straight = opt.state_dict(), steps()
+    opt.load_state_dict(state)
+    assert torch.equal(steps(), straight)
+
+
 def test_autocast_does_not_reach_the_step():
     def run(is_cast):
         model = network(dtype=torch.float32)

@@ -66,7 +66,9 @@ class Averages:
 
     def dense_mean(self, entries: Tensor) -> Value:
         dtype = entries.dtype
-        wait = self.collective.total((entries / self.direct.n).to(self.wire_dtype or dtype))
+        wait = self.collective.total(
+            arithmetic("truediv", entries.contiguous(), self.direct.n).to(self.wire_dtype or dtype)
+        )
         return self.backlog.arrival(lambda: wait().to(dtype), Scope.COMMON)
 
     def with_neighbours(self, v: Value, W: np.ndarray) -> Value:

@@ -106,8 +106,10 @@ class Channel:
 
 
 def disconnect(group: dist.ProcessGroup) -> None:
-    """End all waiting in a group.  gloo closes its connections when any receive times out."""
+    """End a group and all waiting in it.  gloo closes its connections when any receive times out."""
     unused_tag = 1
     for peer in set(range(group.size())) - {group.rank()}:
         with suppress(RuntimeError):
             group.recv([NOTHING.new_empty(1)], peer, unused_tag).wait(timedelta(milliseconds=1))
+    with suppress(ValueError):  # the user may have destroyed all groups
+        dist.destroy_process_group(group)

@@ -16,7 +16,7 @@ import torch
 from numpy.random import Generator
 from torch import Tensor
 
-from verify_rates._training import bit_packing
+from verify_rates._training import bit_packing, buffers
 from verify_rates.solvers import compressors
 from verify_rates.solvers._engine.torch_arrays import TorchArrays
 from verify_rates.solvers._tensors import cosine_transform
@@ -66,7 +66,7 @@ class Code(ABC):
 
     def weighted_sum(self, messages: list[tuple[float, Tensor]]) -> Tensor:
         """Decode and add.  A message without bytes stands for 0."""
-        total = torch.zeros(self.d, dtype=self.xp.dtype, device=self.xp.device)
+        total = buffers.empty([self.d], self.xp.dtype, self.xp.device).zero_()
         for weight, message in messages:
             if len(message):
                 floats, integers = bit_packing.unpack(message.to(total.device), self.float_type, self.width)

@@ -104,13 +104,13 @@ class Stock:
     def total(self, v: Tensor) -> Callable[[], Tensor]:
         host = v.cpu()
         self.bytes_sent += 2 * (1 - 1 / self.direct.n) * v.nbytes
-        return self._after(dist.all_reduce(host, group=self.group, async_op=True), lambda: host.to(v.device))
+        return self._after(self.group.allreduce([host]), lambda: host.to(v.device))
 
     def gather(self, message: Tensor) -> Callable[[], Messages]:
         """All messages must have the same length."""
         messages = [NOTHING.new_empty(len(message)) for _ in range(self.direct.n)]
         self.bytes_sent += (self.direct.n - 1) * len(message)
-        work = dist.all_gather(messages, message.cpu(), self.group, async_op=True)
+        work = self.group.allgather([messages], [message.cpu()])
         return self._after(work, lambda: dict(enumerate(messages)))
 
     def _after(self, work: dist.Work, result: Callable[[], Result]) -> Callable[[], Result]:

@@ -12,6 +12,7 @@ from __future__ import annotations
 import enum
 import threading
 import time
+import weakref
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
@@ -115,7 +116,7 @@ class Mailbox:
             reason = "every rank must call torch_optimizer, and reach the others through GLOO_SOCKET_IFNAME"
             raise RankError(f"the ranks have not connected within {self.timeout:g} s; {reason}.") from error
         self._groups.append(group)
-        return group
+        return weakref.proxy(group)  # its threads and sockets then end with ``close``
 
     # --- exchanges ---
 
@@ -227,9 +228,10 @@ class Mailbox:
         """End all threads, since one that wakes while Python exits would crash the process."""
         self._close_channels()
         self._join(FAREWELL_SECONDS if self.fault else self.timeout)
-        while self._groups:
-            disconnect(self._groups.pop())
+        for group in self._groups:
+            disconnect(group)
         self._join(FAREWELL_SECONDS)
+        self._groups.clear()
 
     def _join(self, seconds: float) -> None:
         deadline = time.monotonic() + seconds

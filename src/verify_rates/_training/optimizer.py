@@ -16,7 +16,7 @@ import torch
 from torch import Tensor
 from torch.optim.optimizer import ParamsT, StateDict
 
-from verify_rates._training import checkpoints
+from verify_rates._training import buffers, checkpoints
 from verify_rates._training.averages import Averages
 from verify_rates._training.codes import code_of
 from verify_rates._training.collectives import Direct, Stock
@@ -239,6 +239,7 @@ class TorchOptimizer(torch.optim.Optimizer):
     def _close(self) -> None:
         atexit.unregister(self._at_exit)
         self._mailbox.close()
+        buffers.spare.clear()
 
     def _at_exit(self) -> None:
         """The program has not called ``finish``, but the others may still need this rank."""

@@ -10,6 +10,7 @@ import torch
 from torch import Tensor
 from torch.nn.parallel import DistributedDataParallel
 
+from verify_rates._training import buffers
 from verify_rates._training.mailbox import as_bytes
 from verify_rates.errors import UsageError
 
@@ -43,7 +44,10 @@ class Parameters:
         return [(tensor, piece.view(tensor.shape)) for tensor, piece in zip(self.trained, pieces, strict=True)]
 
     def read(self) -> Tensor:
-        return torch.cat([tensor.flatten().to(self.device, self.dtype) for tensor in self.trained])
+        vector = buffers.empty([self.d], self.dtype, self.device)
+        for tensor, piece in self._pieces(vector):
+            piece.copy_(tensor)
+        return vector
 
     def write(self, vector: Tensor) -> None:
         for tensor, piece in self._pieces(vector):
@@ -56,7 +60,7 @@ class Parameters:
 
     def gradient(self, decays: Sequence[float], scale: Tensor | None) -> Tensor:
         """The gradients over a GradScaler's scale, plus each group's weight decay.  An unused tensor has 0."""
-        vector = torch.empty(self.d, dtype=self.dtype, device=self.device)
+        vector = buffers.empty([self.d], self.dtype, self.device)
         of_tensors = [decay for decay, group in zip(decays, self.groups, strict=True) for _ in group]
         for (tensor, piece), decay in zip(self._pieces(vector), of_tensors, strict=True):
             if tensor.grad is None:

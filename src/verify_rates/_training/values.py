@@ -16,7 +16,15 @@ from typing import NamedTuple, TypeAlias
 import torch
 from torch import Tensor
 
+from verify_rates._training import buffers
 from verify_rates.solvers._tracing.graph import FUNCTIONS
+
+WITH_OUTPUT: dict[str, Callable[..., Tensor]] = {
+    "add": torch.add,
+    "sub": torch.sub,
+    "mul": torch.mul,
+    "truediv": torch.div,
+}
 
 
 class Scope(enum.IntEnum):
@@ -84,16 +92,24 @@ def values_in(operands: Iterable[Operand]) -> list[Value]:
 
 def arithmetic(op: str, *operands: Tensor | PerGroup | float) -> Tensor:
     """An operation of the graph, such as "mul", in which each parameter group has its own numbers."""
-    sizes = next((operand.sizes for operand in operands if isinstance(operand, PerGroup)), None)
-    if sizes is None:
-        return FUNCTIONS[op](*operands)
+    vector, *others = torch.broadcast_tensors(*(operand for operand in operands if isinstance(operand, Tensor)))
+    sizes = next((operand.sizes for operand in operands if isinstance(operand, PerGroup)), [vector.shape[-1]])
+    if not (others or sizes[1:] or vector.stride(-1)):  # a field or a queue that starts at 0 takes no memory
+        entries = (operand[..., :1] if isinstance(operand, Tensor) else operand for operand in operands)
+        return FUNCTIONS[op](*entries).expand_as(vector)
 
     def by_group(operand: Tensor | PerGroup | float) -> Sequence[Tensor | float]:
         if isinstance(operand, Tensor):
             return operand.split(sizes, -1)
         return operand.numbers if isinstance(operand, PerGroup) else len(sizes) * [operand]
 
-    return torch.cat(list(map(FUNCTIONS[op], *map(by_group, operands))), -1)
+    result = buffers.empty(vector.shape, vector.dtype, vector.device)
+    for piece, *arguments in zip(result.split(sizes, -1), *map(by_group, operands), strict=True):
+        if op in WITH_OUTPUT:
+            WITH_OUTPUT[op](*arguments, out=piece)
+        else:
+            piece.copy_(FUNCTIONS[op](*arguments))
+    return result
 
 
 class Backlog:

@@ -1,0 +1,35 @@
+"""Whole vectors in memory that is used again.
+
+A step makes several vectors of the model's size.  On a CPU, the page faults of a new one take longer than its
+arithmetic.  On a GPU, PyTorch's own allocator already keeps freed memory.
+"""
+
+from __future__ import annotations
+
+import math
+import weakref
+from collections import deque
+from collections.abc import Sequence
+from contextlib import suppress
+
+import torch
+from torch import Tensor
+
+LEAST_ENTRIES = 2**16  # malloc serves shorter vectors well
+MOST_SPARE = 3  # a step seldom has more temporary vectors at once
+
+spare: deque[Tensor] = deque(maxlen=MOST_SPARE)
+
+
+def empty(shape: Sequence[int], dtype: torch.dtype, device: torch.device) -> Tensor:
+    entries = math.prod(shape)
+    if device.type != "cpu" or entries < LEAST_ENTRIES:
+        return torch.empty(shape, dtype=dtype, device=device)
+    memory = None
+    with suppress(IndexError):
+        memory = spare.pop()
+    if memory is None or (len(memory), memory.dtype) != (entries, dtype):
+        memory = torch.empty(entries, dtype=dtype, device=device)
+    loan = memory.numpy()  # the new tensor and all its views keep this array alive, so its end frees the memory
+    weakref.finalize(loan, spare.append, memory)
+    return torch.from_numpy(loan).view(shape)
