@@ -26,6 +26,7 @@ from verify_rates.checks._theorem_functions.search.samples import is_refuted_by
 AGREEMENT = 0.01  # of the excess, between doubles and 80 digits
 BATCHES, BATCH = 16, 4  # of the first look at samples
 STANDARD_ERRORS = 6  # make a violation worth reporting without a proof
+CLEAR_EXCESS = 1e-3  # both absolute and relative; rounding seldom causes so much
 FEWEST_SAMPLES = 8  # of a long run; they refute a bound that each of them exceeds some twenty times
 SUSPICIOUS_RATIO = 1.5  # the mean of a few samples seldom errs by so much twice
 UNSEEN_OUTCOMES = (
@@ -70,7 +71,8 @@ def confirm(runner: Runner, case: Case, name: str, seed: int) -> Violation | Non
             return _check_arithmetic(runner, plain, name, replace(found, doubt=str(reason)))
     except Skip as skip:
         if seen and seen.sides.is_broken and str(skip) in UNFINISHED:
-            return replace(seen, doubt=f"it could not be confirmed, since {skip}", is_clear=False)
+            is_clear = plain.is_exact and seen.sides.excess > CLEAR_EXCESS * (1 + seen.sides.scale)
+            return replace(seen, doubt=f"it could not be confirmed, since {skip}", is_clear=is_clear)
         return None
 
     pairs = list(zip(plain.sides(name), precise.sides(name), strict=False))
