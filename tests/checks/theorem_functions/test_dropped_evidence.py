@@ -3,12 +3,14 @@
 import math
 from random import Random
 
+import numpy as np
 import pytest
 
 import verify_rates as vr
 from verify_rates import sq
 from verify_rates.checks._theorem_functions.answer import describe_evidence, judge
 from verify_rates.checks._theorem_functions.search import confirmation
+from verify_rates.checks._theorem_functions.search.bounds import scan_irregular_cases
 from verify_rates.checks._theorem_functions.search.corners import sweep_corners
 from verify_rates.checks._theorem_functions.search.early_lemmas import search_early_lemma
 from verify_rates.checks._theorem_functions.search.local_search import LocalSearch, note
@@ -48,6 +50,16 @@ def random_delays(let):
 
 def test_delayed_gradient_descent_is_not_bounded_for_every_delay():
     assert checked(any_delay, seconds=2).results[0].replay().reproduced
+
+
+def test_a_fault_that_needs_a_tilted_matrix_becomes_a_lead():
+    def diagonal(let):
+        A = let.matrix("A", let.integer("d"), 1, 2)
+        let.claim("it", sq(A), sq(np.diag(A)))
+
+    search = start_search(diagonal, seconds=0.05)
+    scan_irregular_cases(search)
+    assert search.aim.lead["d", ()] == 1
 
 
 def test_random_delays_diverge_where_two_sizes_are_large():

@@ -111,6 +111,18 @@ def scan_medium_cases(search: LocalSearch) -> None:
             follow_lead(search, run.trial.case)
 
 
+def scan_irregular_cases(search: LocalSearch) -> None:
+    """Draw every entry on its own, in two dimensions.  Some faults need a tilted matrix, or no symmetry at all."""
+    rng, choices = search.rng, search.runner.choices
+    while search.runner.spent < search.seconds:
+        case: Case = {(name, ()): rng.choice((0, 1, 2)) for name in moves.list_sizes(choices)}
+        case |= {(name, ()): 1 for name in moves.DIMENSIONS if name in choices}
+        for name, choice in choices.items():  # each run leaves its indices here
+            for index in choice.values:
+                case.setdefault((name, index), rng.choice(choice.range.round_values))
+        search.attempt(moves.switch_noise(case, choices, on=False), limit=2000)  # a violation becomes a lead
+
+
 def follow_lead(search: LocalSearch, lead: Case) -> None:
     """Accuse a case that broke the statement while the search aimed at another."""
 

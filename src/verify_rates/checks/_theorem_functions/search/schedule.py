@@ -21,7 +21,13 @@ from verify_rates.checks._theorem_functions.execution.cases import Case, Choices
 from verify_rates.checks._theorem_functions.execution.evaluation import Evaluation
 from verify_rates.checks._theorem_functions.execution.trial import Statement
 from verify_rates.checks._theorem_functions.search import moves
-from verify_rates.checks._theorem_functions.search.bounds import TIGHT, climb_bound, follow_lead, scan_medium_cases
+from verify_rates.checks._theorem_functions.search.bounds import (
+    TIGHT,
+    climb_bound,
+    follow_lead,
+    scan_irregular_cases,
+    scan_medium_cases,
+)
 from verify_rates.checks._theorem_functions.search.corners import SOURCES, sweep_corners
 from verify_rates.checks._theorem_functions.search.early_lemmas import search_early_lemma
 from verify_rates.checks._theorem_functions.search.findings import WHOLE, Finding
@@ -44,10 +50,10 @@ MEDIUM_SHARE = 0.08  # of the work, if some bound is tight
 FINAL_WEIGHT = 3  # the last explicit bound and each order get this many times the work of a lemma
 SURVEY_CASES = 400
 # These shares come on top of the work, since the climbs lose findings with less.
-CORNER_SHARE, EARLY_SHARE, LOOP_SHARE = 0.2, 0.08, 0.04
+CORNER_SHARE, EARLY_SHARE, SCAN_SHARE = 0.2, 0.08, 0.04
 MOST_OVERRUN, SPARE_SECONDS = 1.3, 5  # no sweep starts later, since confirming a long run may take seconds
 
-Stage = Literal["short", "medium", "long", "larger", "corners", "early", "loops"]
+Stage = Literal["short", "medium", "long", "larger", "irregular", "corners", "early", "loops"]
 
 
 class Task(NamedTuple):
@@ -195,8 +201,9 @@ class Search:
 
     def _list_sweeps(self, last: str) -> list[Task]:
         budget, draw_seed = self.theorem.seconds, partial(self._rng.getrandbits, 48)
-        tasks = [Task(last, "loops", draw_seed(), LOOP_SHARE * budget)] if Runner(self.theorem).open_loops else []
+        tasks = [Task(last, "loops", draw_seed(), SCAN_SHARE * budget)] if Runner(self.theorem).open_loops else []
         if self.known.choices and (bounds := self.known.list_standing_bounds(self.theorem)):
+            tasks.append(Task(bounds[-1], "irregular", draw_seed(), SCAN_SHARE * budget))
             seconds = CORNER_SHARE * budget / len(SOURCES)
             tasks += [Task(bounds[-1], "corners", draw_seed(), seconds, source) for source in SOURCES]
             tasks += [Task(name, "early", draw_seed(), EARLY_SHARE * budget / len(bounds)) for name in bounds]
@@ -317,6 +324,8 @@ def _search(search: LocalSearch, known: Knowledge, task: Task) -> None:
     elif aim.lead is not None:
         follow_lead(search, aim.lead)
 
+    if stage == "irregular":
+        return scan_irregular_cases(search)
     if stage == "corners":
         return sweep_corners(search, known.list_standing_bounds(search.runner.theorem), task.source, horizons)
     if stage == "early":
