@@ -53,13 +53,17 @@ def explain(finding: Finding) -> str:
 
 
 def _on_powers(finding: Finding) -> str:
-    untested = ", ".join(list_untested_powers(finding))
-    return f"; untested powers: {untested}" if untested else ""
+    """Runs that match a power show that it cannot be improved.  Worse runs may still exist."""
+    terms = {term + 1: ", ".join(finding.list_untested(term)) for term in range(finding.terms)}
+    if len(set(terms.values())) == 1:
+        return f"; untested powers: {terms[1]}" if terms[1] else ""
+    return "; untested powers: " + ", ".join(f"term {term} ({names})" for term, names in terms.items() if names)
 
 
 def list_untested_powers(finding: Finding) -> list[str]:
-    """Return the parameters of an order whose power no family of runs has matched."""
-    return [] if finding.is_formula or finding.is_flagged else finding.parameters
+    """Return the parameters of an order whose power in some term no family of runs has matched."""
+    untested = {name for term in range(finding.terms) for name in finding.list_untested(term)}
+    return [] if finding.is_formula or finding.is_flagged else [one for one in finding.parameters if one in untested]
 
 
 def _on_idle_terms(finding: Finding) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Sequence
+from functools import partial
 
 import numpy as np
 
@@ -63,7 +64,7 @@ class Chance(Adversary):
         self._spend(1)
         size = (self._number(variance) / d) ** 0.5
         if gaussian:
-            return np.array([size * self._path.draw_normal() for _ in range(d)])
+            return np.array([size * self._draw_normal() for _ in range(d)])
 
         p = self._ask(f"{stem}.skew", index[:1], _SKEWS)
         down, up = (p / (1 - p)) ** 0.5, ((1 - p) / p) ** 0.5
@@ -75,8 +76,8 @@ class Chance(Adversary):
             law = f"{values[1]:.6g} with probability {p:.6g}, else {values[0]:.6g}"
             self._show(name, f"{law}, {_NOISE_FORMS[form]}" if d > 1 else law)
         if form == 1:
-            return np.array([values[self._path.flip(p)] for _ in range(d)])
-        entry = values[self._path.flip(p)]
+            return np.array([self._draw_either(values, p) for _ in range(d)])
+        entry = self._draw_either(values, p)
         return np.array([entry] * d if form == 0 else [entry * self._number(d) ** 0.5] + [0 * entry] * (d - 1))
 
     def compress(
@@ -87,7 +88,7 @@ class Chance(Adversary):
         if getattr(x, "ndim", 0) != 1 or error < 0:
             raise UsageError("compress takes one NumPy vector, and an error of at least 0")
         self._spend(3 + len(x) // 2)
-        error, flip = self._number(error), self._path.flip
+        error, flip = self._number(error), partial(self._draw_either, (0, 1))
         r = error**0.5
         kept = 1 / (1 + error) if unbiased else max(0, 1 - error)
         gain = 1 + error if unbiased else 1
@@ -110,6 +111,12 @@ class Chance(Adversary):
         if self._trial.shows:
             self._show(name, "x -> " + form.format(r=r, kept=kept, gain=gain))
         return forms[form]() if error else x.copy()
+
+    def _draw_either(self, values: tuple[float, float], chance: float) -> float:
+        return values[self._path.flip(chance)]
+
+    def _draw_normal(self) -> float:
+        return self._path.draw_normal()
 
     def _uniform(self, n: int) -> list[float]:
         return [self._number(1) / n] * n

@@ -12,6 +12,7 @@ import numpy as np
 
 from verify_rates.checks._theorem_functions.execution.digits import to_doubles
 from verify_rates.checks._theorem_functions.execution.functions import Skip
+from verify_rates.checks._theorem_functions.execution.lanes import LetInLanes
 from verify_rates.checks._theorem_functions.execution.let import DEPENDS_ON_A_MEAN, Let
 from verify_rates.checks._theorem_functions.execution.trial import (
     TOO_LONG,
@@ -70,7 +71,7 @@ def _evaluate_once(program: Program, trial: Trial, outcomes: int, seeds: Sequenc
             raise Skip(path.unmet)
         for name, found in path.sides.items():
             instances[name] += found
-    return Evaluation(trial, settled + paths[len(settled) :], bool(tree), instances)
+    return Evaluation(trial, settled + paths[len(settled) :], bool(tree) and not trial.has_used_lanes, instances)
 
 
 def _tune(first: Evaluation, run: Callable[[], Evaluation]) -> Evaluation:
@@ -109,7 +110,7 @@ def _walk(program: Program, trial: Trial, path: Path) -> Path:
     before = trial.work
     trial.spend(5)
     try:
-        program(Let(trial, path))
+        program(LetInLanes(trial, path) if trial.lanes else Let(trial, path))
     except EarlyEnd:
         pass
     except Exception as error:

@@ -67,6 +67,8 @@ class Curve:
         self.knots, self.pieces = knots, pieces
 
     def piece_at(self, x: float) -> Piece:
+        if self.knots and hasattr(x, "find_pieces"):  # many samples at once
+            return x.find_pieces(self)
         return self.pieces[bisect_right(self.knots, x)]
 
     def value(self, x: float) -> float:

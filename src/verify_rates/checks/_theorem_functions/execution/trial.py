@@ -100,6 +100,9 @@ class Trial:
     work: int = 0
     longest: int = 1  # the most work on one path
     largest_integer: int = 1
+    lanes: int = 0  # samples in one call of the theorem
+    has_used_lanes: bool = False
+    extremes: dict[tuple[int, int, str], tuple[object, ...]] = field(default_factory=dict)  # results, then arguments
     choices: Choices = field(default_factory=dict)
     sizes: dict[str, int] = field(default_factory=dict)  # the integers without an index that may exceed 1
     shown: dict[str, object] = field(default_factory=dict)

@@ -52,6 +52,7 @@ class Finding:
     is_formula: bool = False  # whether it is an order between two formulas, which needs no run
     parameters: list[str] = field(default_factory=list)  # the numbers on which an order's constant must not depend
     hardest: tuple[float, dict[str, object]] = (0.0, {})  # a large hidden constant, and the choices that need it
+    matched_powers: set[tuple[int, str]] = field(default_factory=set)  # terms and parameters with a level ladder
     starts: dict[tuple[int, int], tuple[float, Case]] = field(default_factory=dict)  # the best, by term and style
     lead: Case | None = None  # a violation that was seen on the way to another statement
     rounding: float = 0.0  # an excess up to this size has turned out to be rounding
@@ -68,6 +69,9 @@ class Finding:
     @property
     def has_large_constant(self) -> bool:
         return self.statement.over is not None and self.reach(WHOLE) > LARGE_CONSTANT
+
+    def list_untested(self, term: int) -> list[str]:
+        return [name for name in self.parameters if (term, name) not in self.matched_powers]
 
     def reach(self, term: int) -> float:
         return max(self.needed.get(term, 0.0), self.estimated.get(term, 0.0))
@@ -123,4 +127,5 @@ class Finding:
         self.growth = self.growth or other.growth
         self.suspicion = self.suspicion or other.suspicion
         self.hardest = max(self.hardest, other.hardest, key=lambda pair: pair[0])
+        self.matched_powers |= other.matched_powers
         self.lead = self.lead or other.lead

@@ -19,6 +19,7 @@ from verify_rates.checks._theorem_functions.execution.cases import (
     Range,
     list_patterns,
 )
+from verify_rates.checks._theorem_functions.execution.trial import Statement
 
 DIMENSIONS = ("d", "dim")  # they mostly stay small, since more costs time and seldom helps
 LARGEST_SIZE = 1023  # in a climb; an n-by-n array in the user's code is work that nothing counts
@@ -100,6 +101,17 @@ def confine(value: float, values: Range, reach: float) -> float:
     if values.is_whole:
         return min(value, LARGEST_SIZE)
     return value and math.copysign(min(max(abs(value), 1 / reach), reach), value)
+
+
+def moderate(case: Case, choices: Choices, statement: Statement, reach: float) -> Case:
+    """Confine a case.  What the hidden constant may depend on goes to a round value near 1."""
+
+    def move(name: str, value: float) -> float:
+        if statement.ranges_over(name):
+            return confine(value, choices[name].range, reach)
+        return min(choices[name].range.round_values, key=lambda other: abs(other - value))
+
+    return {key: move(key[0], value) for key, value in case.items()}
 
 
 def draw_dimensions(choices: Choices, rng: Random) -> Case:

@@ -1,7 +1,7 @@
-"""Look for a family of cases along which the constant hidden in O(...) keeps growing.
+"""Measure the constant hidden in O(...), and judge a family of ever longer runs along which it grows.
 
-No finite run refutes such a constant.  The family is a ray: a few coordinates are multiplied by 4 again and again.
-For example, if a bound says 1/n^2 where the error is 1/n, each step multiplies the needed constant by 4.
+No finite run refutes such a constant.  The family is a ray: the number of steps is multiplied by 4 again and again.
+For example, if a bound says 1/T^2 where the error is 1/T, each stride multiplies the needed constant by 4.
 """
 
 from __future__ import annotations
@@ -13,13 +13,12 @@ from itertools import pairwise
 from verify_rates.checks._theorem_functions.execution.cases import FAR, POSITIVE, Case
 from verify_rates.checks._theorem_functions.execution.evaluation import Evaluation
 from verify_rates.checks._theorem_functions.execution.functions import Skip
-from verify_rates.checks._theorem_functions.execution.trial import TOO_LONG
 from verify_rates.checks._theorem_functions.execution.values import to_data
 from verify_rates.checks._theorem_functions.search import moves
 from verify_rates.checks._theorem_functions.search.confirmation import draw_seeds
 from verify_rates.checks._theorem_functions.search.findings import WHOLE, Growth
-from verify_rates.checks._theorem_functions.search.local_search import DROPPED, TINY, LocalSearch, Scored, note
-from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, OVERFLOW, UNFINISHED, NeedsDoubles
+from verify_rates.checks._theorem_functions.search.local_search import DROPPED, TINY, LocalSearch, Scored
+from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, UNFINISHED, NeedsDoubles
 
 STRIDE = math.log(4)
 MIN_EXPONENT = 0.15  # slower growth may be a logarithm
@@ -74,20 +73,14 @@ class Ray:
 
 
 def climb_order(search: LocalSearch, limit: int) -> None:
-    """Climb the needed constant a little or not at all, and then follow rays."""
+    """Climb the needed constant a little or not at all, and record it."""
     rng, statement, choices = search.rng, search.aim.statement, search.runner.choices
     seeds, noise, resting = draw_seeds(rng, 4), rng.random() < 0.35, search.draw_resting(0.4)
     reach = rng.choice((100, 1e4, FAR))
     held = moves.draw_dimensions(choices, rng)
 
-    def moderate(name: str, value: float) -> float:
-        """What the constant may depend on stays at round values near 1."""
-        if statement.ranges_over(name):
-            return moves.confine(value, choices[name].range, reach)
-        return min(choices[name].range.round_values, key=lambda other: abs(other - value))
-
     def score(case: Case) -> Scored:
-        case = {key: moderate(key[0], value) for key, value in case.items() if key[0] not in resting}
+        case = moves.moderate({key: v for key, v in case.items() if key[0] not in resting}, choices, statement, reach)
         run = search.attempt(moves.switch_noise(case | held, choices, noise), limit, seeds)
         if not run or (worst := run.worst(search.name)).left < TINY:
             return DROPPED
@@ -105,61 +98,6 @@ def climb_order(search: LocalSearch, limit: int) -> None:
     search.record(best)
     if top > record and search.aim.reach(WHOLE) > best.worst(search.name).ratio / 2:  # so it is no rounding error
         search.aim.starts[WHOLE, 0] = top, best.trial.case
-    for _ in range(tries):
-        if not (search.aim.growth or search.is_overdue):
-            _follow_ray(search, best, limit)
-
-
-def _draw_direction(search: LocalSearch, start: Evaluation) -> tuple[Case, moves.Move]:
-    """Move up to three choices, mostly further in the way that the climb took them."""
-    rng = search.rng
-    ranges = {name: one.range for name, one in start.trial.choices.items() if search.aim.statement.ranges_over(name)}
-    names = [name for name, values in ranges.items() if values.high == FAR or not values.is_whole]
-    weights = [4 if ranges[name].is_whole else 1 if "." in name else 2 for name in names]
-    case, move = dict(start.trial.case), moves.Move()
-    for name in rng.choices(names, weights, k=rng.choice((1, 1, 2, 3))) if names else ():
-        value = case.setdefault((name, ()), ranges[name].round_values[0])
-        rises = ranges[name].is_whole or (abs(value) > 1) == (rng.random() < 0.75)
-        step = STRIDE * (rng.choice((1, 1, 0.5, 2)) if move and len(names) > 1 else 1)
-        move |= {key: step if rises else -step for key in case if key[0] == name}
-    return case, move
-
-
-def _follow_ray(search: LocalSearch, start: Evaluation, limit: int) -> None:
-    """Go on while runs are cheap, and beyond that while the constant grows."""
-    choices, seeds = search.runner.choices, draw_seeds(search.rng, 24)
-    origin, move = _draw_direction(search, start)
-    runs: list[Evaluation] = []
-    for stride in range(15 if move else 0):
-        case = moves.apply_move(origin, move, choices, times=stride)
-        ends = {key: LARGEST_SIZE if choices[key[0]].range.is_whole else FAR for key in move}
-        if any(case[key] != origin[key] and not 1 / FAR < abs(case[key]) < end for key, end in ends.items()):
-            break
-        samples = max(4, (10_000 if stride > 1 else 500) // (runs[-1] if runs else start).trial.longest)
-        try:
-            run = search.runner.run(case, MOST_WORK / 2, 16, seeds[:samples], hasty=True)
-        except Skip as skip:
-            if str(skip) in (TOO_LONG, OVERFLOW):
-                break
-            return  # the theorem's conditions end this family
-        note(search.findings, run)
-        if not 1e-30 < run.worst(search.name).ratio < math.inf:
-            return
-        runs.append(run)
-        if stride == 0:
-            continue
-
-        ray, work = Ray(search, runs), run.trial.work
-        if ray.exponents[-1] < MIN_EXPONENT and (work > limit / 2 or stride > 7):
-            return
-        is_unclear = ray.is_idle or (run.is_exact and not ray.is_settling and ray.exponents[-1] < EXPLOSIVE_EXPONENT)
-        next_work = work * work / runs[-2].trial.work
-        if (is_unclear and work > max(limit, 1500)) or work > ENOUGH_WORK or next_work > MOST_WORK / 2:
-            break
-    if runs:
-        keep_if_steady(search, Ray(search, runs))
-        if search.aim.statement.has_absolute_constant and runs[-1].worst(search.name).ratio > HUGE_CONSTANT:
-            search.record(runs[-1])
 
 
 def keep_if_steady(search: LocalSearch, ray: Ray) -> None:
@@ -167,11 +105,11 @@ def keep_if_steady(search: LocalSearch, ray: Ray) -> None:
         return
     cheap = next((run for run in reversed(ray.runs[-4:]) if run.trial.work < 5000), ray.runs[-4])
     may_be_luck = not ray.is_absolute and ray.exponents[-1] < EXPLOSIVE_EXPONENT
-    if not (may_be_luck and _is_lucky(search, cheap)):
+    if not (may_be_luck and is_lucky(search, cheap)):
         keep_growth(search, ray.runs, probe=cheap if ray.exponents[-1] < EXPLOSIVE_EXPONENT else ray.runs[-1])
 
 
-def _is_lucky(search: LocalSearch, run: Evaluation) -> bool:
+def is_lucky(search: LocalSearch, run: Evaluation) -> bool:
     """Change the numbers slightly.  A best iterate that came near the minimiser by luck looks like an error floor."""
     names = [name for name, choice in run.trial.choices.items() if choice.range == POSITIVE]
     ones: Case = {(name, ()): 1.0 for name in names}
@@ -184,7 +122,7 @@ def _is_lucky(search: LocalSearch, run: Evaluation) -> bool:
     return not constants or max(constants) > 1.5 * min(constants)
 
 
-def keep_growth(search: LocalSearch, runs: Sequence[Evaluation], probe: Evaluation) -> None:
+def keep_growth(search: LocalSearch, runs: Sequence[Evaluation], probe: Evaluation, parameter: str = "") -> None:
     """Keep the family if ``probe`` repeats with 80 digits.  A floor from rounding looks like growth too."""
     runner, runs = search.runner, runs[-5:]
     try:
@@ -198,4 +136,4 @@ def keep_growth(search: LocalSearch, runs: Sequence[Evaluation], probe: Evaluati
             search.suspect(runs[-1], f"its hidden constant grew to {runs[-1].worst(search.name).ratio:.3g}, but {skip}")
         return
     values = [{name: to_data(value) for name, value in one.items()} for one in shown]
-    search.aim.growth = Growth(values, [run.worst(search.name).ratio for run in runs], runs[-1].is_exact)
+    search.aim.growth = Growth(values, [run.worst(search.name).ratio for run in runs], runs[-1].is_exact, parameter)

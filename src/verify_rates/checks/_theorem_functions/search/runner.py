@@ -14,13 +14,14 @@ import traceback
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
-from functools import cached_property
+from functools import cached_property, partial
 from types import FrameType
 
 from verify_rates.checks._theorem_functions.execution.cases import Case, Choices
 from verify_rates.checks._theorem_functions.execution.digits import many_digits, replacing, to_precise
 from verify_rates.checks._theorem_functions.execution.evaluation import Evaluation, evaluate
 from verify_rates.checks._theorem_functions.execution.functions import Skip
+from verify_rates.checks._theorem_functions.execution.lanes import list_stand_ins
 from verify_rates.checks._theorem_functions.execution.let import Let
 from verify_rates.checks._theorem_functions.execution.trial import TOO_LONG, Statement, Trial
 from verify_rates.checks._theorem_functions.source import list_functions, read_listings
@@ -40,6 +41,7 @@ SECONDS_PER_INSTRUCTION = 2.5e-7  # of the user's code, with the NumPy that it c
 SECONDS_PER_CASE = 4e-4
 INSTRUCTIONS_PER_SOLVE = 600  # a call of SciPy or of numpy.linalg
 COST_OF_DIGITS = 6
+COST_OF_LANES = 1.5
 # Beyond these, the clock takes over from the count.
 GRACE_SECONDS, MOST_SLOWDOWN = 2, 5
 
@@ -85,7 +87,8 @@ class Runner:
         self.last_drop, self.last_loop = str(skip), 0
         if self.last_drop in UNFINISHED and self.open_loops:
             frames = traceback.walk_tb((skip.__context__ or skip).__traceback__)
-            self.last_loop = max(self.open_loops.get((frame.f_code.co_filename, line), 0) for frame, line in frames)
+            loops = [self.open_loops.get((frame.f_code.co_filename, line), 0) for frame, line in frames]
+            self.last_loop = max(loops, default=0)
         is_in_loop = self.last_loop and self.last_drop != TOO_SLOW  # the clock has a caveat of its own
         self.dropped[f"the run {UNFINISHED_LOOP} {self.last_loop}" if is_in_loop else self.last_drop] += 1
 
@@ -125,6 +128,25 @@ class Runner:
         finally:
             self.choices |= trial.choices
             merge_in_order(self.statements, list(trial.statements.values()))
+
+    def estimate(self, case: Case, limit: float, lanes: int, paths: int) -> Evaluation | None:
+        """Evaluate a case with many samples at once, or else one by one.  Return None if it is dropped."""
+        self.last_drop = ""
+        for width, count in ((lanes, paths), (0, 2 * paths)):
+            trial = Trial(case, limit, self.theorem.fixed, lanes=width)
+            try:
+                with replacing(self.namespaces, partial(list_stand_ins, trial)):
+                    return self._evaluate(trial, 1, range(lanes, lanes + count), hasty=True)
+            except (Skip, OverflowError, FloatingPointError) as error:
+                self._count_drop(error if isinstance(error, Skip) else Skip(OVERFLOW))
+                break
+            except (Exception, SystemExit):  # the other searches report a mistake in the user's code
+                continue
+            finally:
+                self.choices |= trial.choices
+                if trial.has_used_lanes:
+                    self.spent += (COST_OF_LANES - 1) * trial.work * self.price
+        return None
 
     def repeat_precisely(self, plain: Evaluation, *, hasty: bool = False) -> Evaluation:
         """Evaluate the same outcomes with 80 digits.  Raises Skip."""

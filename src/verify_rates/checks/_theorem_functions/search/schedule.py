@@ -32,6 +32,7 @@ from verify_rates.checks._theorem_functions.search.corners import SOURCES, sweep
 from verify_rates.checks._theorem_functions.search.early_lemmas import search_early_lemma
 from verify_rates.checks._theorem_functions.search.findings import WHOLE, Finding
 from verify_rates.checks._theorem_functions.search.formulas import compare_formulas
+from verify_rates.checks._theorem_functions.search.ladders import Ladders
 from verify_rates.checks._theorem_functions.search.local_search import LocalSearch, note
 from verify_rates.checks._theorem_functions.search.long_runs import LongRuns, weigh_horizons
 from verify_rates.checks._theorem_functions.search.open_loops import probe_open_loops
@@ -47,13 +48,15 @@ LENGTHS = {"short": 1, "medium": 1, "long": 1.5, "larger": 0.4}  # of a task in 
 SHORT_SHARE = 0.35  # of the work, before long runs join in
 LOOSE = 0.1  # a bound that short runs stay this far below will fail, if at all, in a long one
 MEDIUM_SHARE = 0.08  # of the work, if some bound is tight
+LADDER_SHARE = 0.7  # of the work on an order
+BOUND_LADDER_SHARE = 0.25  # on top of the work, for all explicit bounds that still stand
 FINAL_WEIGHT = 3  # the last explicit bound and each order get this many times the work of a lemma
 SURVEY_CASES = 400
 # These shares come on top of the work, since the climbs lose findings with less.
 CORNER_SHARE, EARLY_SHARE, SCAN_SHARE = 0.2, 0.08, 0.04
 MOST_OVERRUN, SPARE_SECONDS = 1.3, 5  # no sweep starts later, since confirming a long run may take seconds
 
-Stage = Literal["short", "medium", "long", "larger", "irregular", "corners", "early", "loops"]
+Stage = Literal["short", "medium", "long", "larger", "irregular", "corners", "early", "loops", "ladders"]
 
 
 class Task(NamedTuple):
@@ -150,6 +153,12 @@ class Search:
         unserved = [finding for finding in unsettled if not self._turns[finding.statement.name, "short"]]
         if leads := [finding for finding in unserved if finding.lead is not None]:
             return [self._make_task(finding, "short", seconds) for finding in leads]
+        orders = [f for f in unsettled if f.statement.over and not self._turns[f.statement.name, "ladders"]]
+        if orders:  # their ladders may overrun, so the lemmas get their share first
+            each = budget * LADDER_SHARE * FINAL_WEIGHT / (len(unsettled) + (FINAL_WEIGHT - 1) * len(orders))
+            budget -= each * len(orders)
+            if known.spent >= budget or len(orders) == len(unsettled):
+                return [self._make_task(finding, "ladders", each) for finding in orders]
         if known.spent >= budget:
             led = [finding for finding in unsettled if finding.lead is not None]
             last = [self._make_task(finding, "short", seconds) for finding in unserved]
@@ -161,11 +170,8 @@ class Search:
 
         def service(finding: Finding) -> float:
             name = finding.statement.name
-            weight = FINAL_WEIGHT if is_final(finding) and not finding.is_flagged else 1
+            weight = FINAL_WEIGHT if finding is last_bound and not finding.is_flagged else 1
             return (self._turns[name, "short"] + self._turns[name, "long"]) / weight
-
-        def is_final(finding: Finding) -> bool:
-            return finding is last_bound or finding.statement.over is not None
 
         last_bound = next((finding for finding in reversed(findings) if finding.statement.over is None), None)
         tasks = [self._make_task(finding, "larger", seconds) for finding in findings if self._wants_larger(finding)]
@@ -207,6 +213,7 @@ class Search:
             seconds = CORNER_SHARE * budget / len(SOURCES)
             tasks += [Task(bounds[-1], "corners", draw_seed(), seconds, source) for source in SOURCES]
             tasks += [Task(name, "early", draw_seed(), EARLY_SHARE * budget / len(bounds)) for name in bounds]
+            tasks += [Task(name, "ladders", draw_seed(), BOUND_LADDER_SHARE * budget / len(bounds)) for name in bounds]
         return tasks
 
     def _wants_larger(self, finding: Finding) -> bool:
@@ -216,7 +223,7 @@ class Search:
 
     def _make_task(self, finding: Finding, stage: Stage, seconds: float) -> Task:
         self._turns[finding.statement.name, stage] += 1
-        return Task(finding.statement.name, stage, self._rng.getrandbits(48), seconds * LENGTHS[stage])
+        return Task(finding.statement.name, stage, self._rng.getrandbits(48), seconds * LENGTHS.get(stage, 1))
 
 
 def _survey(theorem: Theorem, rng: Random) -> Knowledge:
@@ -328,6 +335,8 @@ def _search(search: LocalSearch, known: Knowledge, task: Task) -> None:
         return scan_irregular_cases(search)
     if stage == "corners":
         return sweep_corners(search, known.list_standing_bounds(search.runner.theorem), task.source, horizons)
+    if stage == "ladders":
+        return Ladders(search, known.least_work).climb()
     if stage == "early":
         return search_early_lemma(search)
     if stage == "loops":
