@@ -204,7 +204,7 @@ class LocalSearch:
         else:  # it shrinks first, since that often makes it exact
             seeds = draw_seeds(self.rng, 16)
             seeds = seeds[: max(2, MOST_WORK // run.trial.longest - 4)]  # some paths run twice, to learn the means
-            again = self.attempt(run.trial.case, min(MOST_WORK, 40 * run.trial.longest), seeds)
+            again = self.attempt(run.trial.case, min(MOST_WORK, 100 * run.trial.longest), seeds)
             if not again and self.runner.last_drop in UNFINISHED and run.worst(self.name).ratio > CLEAR_RATIO:
                 self.suspect(run, f"samples exceeded the bound, but were not repeated, since {self.runner.last_drop}")
             if not again or again.worst(self.name).ratio < SAMPLED_EXCESS:
