@@ -38,7 +38,7 @@ X_LABELS = {
     "steps": "step",
     "rounds": "communication round",
     "bits": "bits sent by a worker",
-    "seconds": "seconds",
+    "seconds": "simulated seconds",
 }
 QUANTITIES = {
     "distance": r"\|x_t - x^\star\|^2",
