@@ -51,7 +51,7 @@ SUMMARY = (
     "their average some steps late. It chooses the compression and the delay to suit the bandwidth and the latency. "
     "Its abstract says that staleness amplifies the harm of compression exponentially. In our exact worst-case rates "
     "the two costs add instead: each step of delay adds 5.5 to 10.3 iterations to those that shrink the distance by a "
-    "factor e, at every compression ratio from 1 to 0.1. These rates are for delays up to 4, mu/L = 0.1, a common "
+    "factor e, at five compression ratios from 1 to 0.1. These rates are for delays up to 4, mu/L = 0.1, a common "
     "minimiser and no noise. Our nonconvex bound deco.5 is additive too. We have not read the paper's theorem, and an "
     "upper bound with an exponential factor can still be true."
 )
