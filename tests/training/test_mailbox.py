@@ -96,6 +96,15 @@ def test_a_finished_run_leaves_no_socket(collective):
     assert on_ranks(2, job) == [0, 0]
 
 
+@pytest.mark.parametrize(("listing", "words"), [("parameters", "different orders"), ("named_parameters", "the names")])
+def test_parameters_in_another_order(listing, words):
+    def job(rank):
+        parameters = list(getattr(torch.nn.LayerNorm(3), listing)())
+        vr.torch_optimizer("gd", parameters[::-1] if rank else parameters, {"lr": 0.1})
+
+    assert_all_say(words, job, n=2)
+
+
 def test_schedulers_that_differ():
     def job(rank):
         model = network()

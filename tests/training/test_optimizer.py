@@ -63,13 +63,24 @@ def test_clipping_a_closure_and_tied_unused_and_sparse_weights():
 def test_bfloat16_loses_no_small_update(wire_dtype):
     def job(rank):
         x = torch.ones(3000, dtype=torch.bfloat16, requires_grad=True)
-        opt = vr.torch_optimizer("gd", [x], {"lr": 2**-11}, wire_dtype=wire_dtype)
+        opt = vr.torch_optimizer(
+            "diloco", [x], {"lr": torch.tensor(2**-11), "adam": 0, "alpha": 1, "beta": 0}, wire_dtype=wire_dtype
+        )
         for _ in range(16):
             x.grad = torch.full_like(x, 0.5 + rank)
             opt.step()
         return x[0].item(), round(opt.summary().bytes_per_step / 3000)
 
     assert on_ranks(2, job) == 2 * [(1 - 2**-7, 2 if wire_dtype else 4)]
+
+
+def test_a_message_is_not_rounded_where_it_travels_dense():
+    def run(rank, **options):
+        model = network()
+        opt = vr.torch_optimizer("ef21", model.parameters(), {"lr": 0.1}, compressor="topk:99%", **options)
+        return train(model, opt, [rank], range(4))
+
+    assert all(on_ranks(2, lambda rank: run(rank).equal(run(rank, wire_dtype=torch.bfloat16))))
 
 
 def test_memory_that_is_used_again_spoils_no_earlier_state():
@@ -124,7 +135,7 @@ def test_the_averaged_model_in_the_middle_changes_nothing():
         opt = vr.torch_optimizer("co2", model.parameters(), {"lr": 0.1, "H": 4, "tau": 1})
         own = train(model, opt, [rank], range(6))
         if looks:
-            with opt.averaged():
+            with torch.inference_mode(), opt.averaged():
                 mean = weights(model)
         return own, mean, train(model, opt, [rank], range(6, 14))
 
@@ -173,6 +184,8 @@ def test_a_message_that_travels_dense_is_warned_of():
         ("diloco", {"compressor": "topk:1"}, {}, "uses no compressor"),
         ("gossip_sgd", {}, {}, "needs a topology"),
         ("gd", {"collective": "nccl"}, {}, "unknown collective"),
+        ("co2", {"wire_dtype": torch.bfloat16}, {}, "sends the weights"),
+        ("d_psgd", {"wire_dtype": torch.bfloat16, "topology": "ring"}, {}, "sends the weights"),
         ("gd", {"timeout": 0}, {}, "positive"),
         ("adam", {}, {"betas": (0.9, 0.9)}, "not betas"),
         ("gd", {}, {"lr": -1}, "at least 0"),
@@ -189,6 +202,9 @@ def test_refusals_at_construction(name, options, group, words):
         (lambda model, opt: model[0].bias.data.zero_(), "changed outside"),
         (lambda model, opt: model[0].requires_grad_(False), "frozen"),
         (lambda model, opt: opt.add_param_group({"params": network().parameters()}), "cannot join"),
+        (lambda model, opt: opt.averaged()(model[0].bias.data.zero_)(), "changed outside"),
+        (lambda model, opt: opt.param_groups[0].update(tau=3), "not tau"),
+        (lambda model, opt: opt.load_state_dict("state.pt"), "not a str"),
         (lambda model, opt: opt.finish(), "after finish"),
         (lambda model, opt: opt.load_state_dict({"state": {}}), "format"),
         (lambda model, opt: opt.load_state_dict(delayed_top_k(model[0]).state_dict()), "differ in the sizes"),

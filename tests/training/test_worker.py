@@ -126,8 +126,28 @@ def averages_after_the_queue(s, w, h, t):
     return Queued(s.x - vr.mean(w, old), q)
 
 
-def test_a_users_step_agrees():
-    assert_agrees(averages_after_the_queue, n=3)
+@vr.method(state=Queued, hyper=Delay, start=("x",))
+def smooths_many_messages(s, w, h, t):
+    g = vr.grad(w, vr.add_noise(w, vr.spread(w, s.x), 0.1))
+    v = vr.compress(w, g)
+    for _ in range(40):  # as a tree, this sum has 2^40 leaves
+        v = v + 0.5 * (vr.compress(w, g - v) - v)
+    return Queued(s.x - h.gamma * vr.mean(w, v), s.q)
+
+
+@pytest.mark.parametrize("method", [averages_after_the_queue, smooths_many_messages], ids=lambda method: method.name)
+def test_a_users_step_agrees(method):
+    assert_agrees(method, n=2)
+
+
+def test_a_step_that_stops_taking_gradients_does_not_hang():
+    @vr.method(state=Queued, hyper=Delay, start=("x",))
+    def stops_early(s, w, h, t):
+        return Queued(s.x - h.gamma * vr.mean(w, vr.grad(w, s.x)), s.q) if t < 2 else s
+
+    model = network()
+    with pytest.raises(vr.Unsupported, match="no gradient"):
+        train(model, vr.torch_optimizer(stops_early, model.parameters(), {"lr": 0.1, "tau": 0}), [0], range(3))
 
 
 @pytest.mark.parametrize(

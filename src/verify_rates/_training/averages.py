@@ -62,13 +62,13 @@ class Averages:
         if self._is_worth_packing(v, readers=n / 2):  # an all-reduce sends 2/n vectors for each reader
             wait, weighted_sum = self._gather(v)
             return self.backlog.arrival(lambda: weighted_sum([(1 / n, m) for m in wait().values()]), Scope.COMMON)
-        return self.dense_mean(row)
+        return self.dense_mean(row, is_exact=v.is_compressed)
 
-    def dense_mean(self, entries: Tensor) -> Value:
+    def dense_mean(self, entries: Tensor, is_exact: bool = False) -> Value:
+        """A compressor's message must not be rounded, since its sender goes on with the exact one."""
         dtype = entries.dtype
-        wait = self.collective.total(
-            arithmetic("truediv", entries.contiguous(), self.direct.n).to(self.wire_dtype or dtype)
-        )
+        wire_dtype = dtype if is_exact else self.wire_dtype or dtype
+        wait = self.collective.total(arithmetic("truediv", entries.contiguous(), self.direct.n).to(wire_dtype))
         return self.backlog.arrival(lambda: wait().to(dtype), Scope.COMMON)
 
     def with_neighbours(self, v: Value, W: np.ndarray) -> Value:
@@ -114,7 +114,8 @@ class Averages:
             assert self.code and v.message is not None
             return v.message, self.code.weighted_sum
         row, support = v.get()[0], v.support
-        device, dtype, wire_dtype = row.device, row.dtype, self.wire_dtype or row.dtype
+        device, dtype = row.device, row.dtype
+        wire_dtype = dtype if v.is_compressed else self.wire_dtype or dtype
         entries = row if support is None else row[support]
         count = len(entries)
 

@@ -30,6 +30,8 @@ from verify_rates.solvers._tensors import Shapes, tensors_in
 from verify_rates.solvers._tracing.graph import FUNCTIONS
 from verify_rates.solvers.oracle import Oracle
 
+LARGEST_RECIPE = 12  # operations, each of which keeps whole vectors in memory; a longer sum of messages travels dense
+
 
 @dataclass
 class Contraction:
@@ -109,7 +111,8 @@ class Operations:
         is_linear = op in ("add", "sub") if others else is_scaling
         if not is_linear or value.scope != Scope.OWN:
             return value
-        if any(all(is_cheap(word, vector) for vector in vectors) for word in MIXTURES):
+        has_room = sum(vector.recipe_size for vector in vectors) < LARGEST_RECIPE
+        if has_room and any(all(is_cheap(word, vector) for vector in vectors) for word in MIXTURES):
             value.recipe = op, operands
         support = first.support
         if support is not None and all(item.support is not None and item.support.equal(support) for item in others):

@@ -10,7 +10,7 @@ import warnings
 import zlib
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
+from typing import NoReturn, TypeVar
 
 import torch
 from torch import Tensor
@@ -20,10 +20,10 @@ from verify_rates._training import buffers, checkpoints
 from verify_rates._training.averages import Averages
 from verify_rates._training.codes import code_of
 from verify_rates._training.collectives import Direct, Stock
-from verify_rates._training.mailbox import Activity, Label, Mailbox, RankError
+from verify_rates._training.mailbox import Activity, Label, Mailbox, RankError, as_bytes
 from verify_rates._training.operations import Operations
 from verify_rates._training.parameters import Parameters
-from verify_rates._training.settings import Settings, first_difference
+from verify_rates._training.settings import Settings, checksum, first_difference
 from verify_rates._training.summary import Link, Summary, Totals, summarise
 from verify_rates._training.values import Scope
 from verify_rates._training.worker import Worker
@@ -74,7 +74,8 @@ class TorchOptimizer(torch.optim.Optimizer):
         self._mailbox.label = Label(activity, self._calls, self._digest)
         try:
             self._mailbox.heartbeat()
-            with torch.no_grad(), torch.autocast(self._parameters.device.type, enabled=False):
+            full_precision = torch.autocast(self._parameters.device.type, enabled=False)
+            with torch.inference_mode(False), torch.no_grad(), full_precision:
                 yield
         except BaseException as error:
             self._mailbox.fail(f"rank {self._mailbox.rank} has stopped with {type(error).__name__}: {error}")
@@ -99,21 +100,24 @@ class TorchOptimizer(torch.optim.Optimizer):
             name: str(getattr(settings, name)) for name in ("collective", "wire_dtype", "seed", "timeout")
         }
         options = {name: str([float(group[name]) for group in self.param_groups]) for name in settings.defaults()}
+        options["the names of the parameters"] = checksum([group.get("param_names") for group in self.param_groups])
         first, *others = self._direct.gather_data(self._description | of_this_launch | options)
         for rank, other in enumerate(others, 1):
             if difference := first_difference(first, other):
                 raise RankError(f"rank 0 and rank {rank} differ in {difference}; all ranks need the same.")
 
-    def _copy_rank_0(self) -> bool:
+    def _copy_rank_0(self, only_frozen: bool = False) -> bool:
         """Return whether any weights differed.  Only those travel, since a model may take minutes on a slow link."""
         if not self._mailbox.others:
             return False
-        checksums = zip(*self._direct.gather_data(self._parameters.checksums()), strict=True)
-        tensors = [
-            tensor for tensor, sums in zip(self._parameters.tensors, checksums, strict=True) if len(set(sums)) > 1
-        ]
-        self._direct.broadcast(tensors)
-        return bool(tensors)
+        tensors = [tensor for tensor in self._parameters.tensors if not (only_frozen and tensor.requires_grad)]
+        first, *others = self._direct.gather_data([zlib.crc32(as_bytes(tensor).numpy().data) for tensor in tensors])
+        for rank, checksums in enumerate(others, 1):
+            if checksums != first and sorted(checksums) == sorted(first):
+                raise RankError(f"rank 0 and rank {rank} list their parameters in different orders; avoid sets.")
+        different = [tensor for tensor, *sums in zip(tensors, first, *others, strict=True) if len(set(sums)) > 1]
+        self._direct.broadcast(different)
+        return bool(different)
 
     def _new_worker(self) -> None:
         settings, parameters = self._settings, self._parameters
@@ -141,7 +145,7 @@ class TorchOptimizer(torch.optim.Optimizer):
         are_changed = self._direct.gather_data(is_changed)  # its label compares the ranks' checkpoints
         if self._calls:
             return True
-        have_differed = self._copy_rank_0()
+        have_differed = self._copy_rank_0(only_frozen=not any(are_changed))
         if any(are_changed):
             weights = parameters.read()
             self._worker.discard()
@@ -152,9 +156,9 @@ class TorchOptimizer(torch.optim.Optimizer):
             warnings.warn(f"{notice}; gradients that were taken elsewhere are dropped.", stacklevel=2)
         return not have_differed
 
-    def _require_own_weights(self) -> None:
+    def _require_weights(self, weights: Tensor) -> None:
         self._parameters.require_same_frozen()
-        if not self._parameters.equal(self._point):
+        if not self._parameters.equal(weights):
             raise UsageError(
                 "the model's weights were changed outside the optimiser during the run; "
                 "load them before the first step, load the optimiser's checkpoint last, or make a new optimiser."
@@ -186,7 +190,7 @@ class TorchOptimizer(torch.optim.Optimizer):
             return loss
         entered = time.monotonic()
         with self._activity(Activity.STEP):
-            self._require_own_weights()
+            self._require_weights(self._point)
             decays = self._settings.added_decays(self.param_groups)
             self._worker.take_gradient(self._parameters.gradient(decays, getattr(self, "grad_scale", None)))
             self._move_to(self._worker.advance())
@@ -204,23 +208,26 @@ class TorchOptimizer(torch.optim.Optimizer):
         with self._off_the_clock():
             with self._activity(Activity.AVERAGE):
                 weights = self._point if self._calls else self._parameters.read()
-                self._write_average()
+                mean = self._write_average()
             self._is_averaged = True
             try:
                 yield
+                self._require_weights(mean)
             finally:
                 self._is_averaged = False
                 with torch.no_grad():
                     self._parameters.write(weights)
 
-    def _write_average(self) -> None:
+    def _write_average(self) -> Tensor:
         if not self._calls:  # the model is the start, and may have been loaded since construction
-            return
-        self._require_own_weights()
+            self._copy_rank_0()
+            return self._parameters.read()
+        self._require_weights(self._point)
         x = self._worker.progress.model
         rows = x.get().reshape(-1, self._parameters.d)
         mean = self._direct.total(rows[0] / self._mailbox.n)() if x.scope == Scope.OWN else rows.mean(0)
         self._parameters.write(mean)
+        return mean
 
     def finish(self) -> None:
         """Leave the workers' mean of x in the model, and end all communication.  All ranks must call it."""
@@ -252,10 +259,15 @@ class TorchOptimizer(torch.optim.Optimizer):
 
     # --- checkpoints ---
 
+    def __getstate__(self) -> NoReturn:
+        raise UsageError("this optimiser cannot be copied or pickled; use its state_dict().")
+
     def state_dict(self) -> StateDict:
         """This rank's state, with the model and the messages under way.  Every rank saves its own."""
         if not self._is_averaged:
             self._require_training("state_dict()")
+            if self._calls:
+                self._require_weights(self._point)
         with self._off_the_clock(), self._activity(Activity.STEP):
             own = {
                 "format": checkpoints.FORMAT,
@@ -270,6 +282,8 @@ class TorchOptimizer(torch.optim.Optimizer):
     def load_state_dict(self, state_dict: StateDict) -> None:
         """Go on from this rank's checkpoint.  It also sets the model's trained weights."""
         self._require_training("load_state_dict()")
+        if not isinstance(state_dict, dict):
+            raise UsageError(f"load_state_dict takes what torch.load returns, not a {type(state_dict).__name__}.")
         if (stored := state_dict.get("format")) != checkpoints.FORMAT:
             raise UsageError(f"this state has the format {stored!r}, but the optimiser reads {checkpoints.FORMAT!r}.")
         own = self._description | {"the rank": str(self._mailbox.rank)}

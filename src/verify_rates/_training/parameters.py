@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import gc
-import zlib
 from collections.abc import Sequence
 
 import torch
@@ -11,7 +10,6 @@ from torch import Tensor
 from torch.nn.parallel import DistributedDataParallel
 
 from verify_rates._training import buffers
-from verify_rates._training.mailbox import as_bytes
 from verify_rates.errors import UsageError
 
 
@@ -72,9 +70,6 @@ class Parameters:
             if decay:
                 piece.add_(tensor.to(self.device), alpha=decay)
         return vector
-
-    def checksums(self) -> list[int]:
-        return [zlib.crc32(as_bytes(tensor).numpy().data) for tensor in self.tensors]
 
     def require_same_frozen(self) -> None:
         if self._requires_grad != [tensor.requires_grad for tensor in self.tensors]:

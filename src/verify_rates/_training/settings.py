@@ -18,6 +18,7 @@ from verify_rates.solvers._engine.preparation import _require_degree
 from verify_rates.solvers._models import compressor_on
 from verify_rates.solvers._step_inspection import require_downlink
 from verify_rates.solvers._tracing.graph import Hyper, digest
+from verify_rates.solvers._weight_exchange import sends_weights
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors._two_way import two_way
 from verify_rates.solvers.method import Method, _checked
@@ -46,6 +47,11 @@ class Settings:
     def __post_init__(self) -> None:
         if self.wire_dtype not in (None, torch.bfloat16, torch.float16, torch.float32):
             raise UsageError(f"wire_dtype is torch.bfloat16, torch.float16 or torch.float32, not {self.wire_dtype!r}.")
+        if self.wire_dtype in (torch.bfloat16, torch.float16) and sends_weights(self.method, self.hyper):
+            raise UsageError(
+                f"{self.method.name} sends the weights themselves, which would lose small updates in 16 bits; "
+                "leave out wire_dtype, or send their changes, as diloco and fedavg do."
+            )
         self.graphs = graphs_of(self.method, self.hyper)
         self.words = set().union(*(graph.words for graph in self.graphs))
         self.fields = {  # the hyper-parameter that each option of a group sets
@@ -113,6 +119,8 @@ class Settings:
     def hypers(self, groups: Sequence[Group], t: int) -> list[Hyper]:
         """Those of step t for each group."""
         h = self.hyper._make(_at_step(value, t) for value in self.hyper)
+        for group in groups:
+            self.check_group(group)
         columns = {}
         for option, name in self.fields.items():
             values = self._option(groups, option)
@@ -132,9 +140,9 @@ class Settings:
             **{name: "a schedule" if _is_schedule(value) else repr(float(value)) for name, value in fixed.items()},
             "the number of ranks": str(n),
             "the sizes of the parameter groups": str(parameters.sizes),
-            "the shapes or formats of the parameters": _checksum(layout),
+            "the shapes or formats of the parameters": checksum(layout),
             "the compressor": " and ".join(dict.fromkeys(compressors)),
-            "the topology": _checksum([W.round(12).tolist() for W in self.matrices(n).values()]),
+            "the topology": checksum([W.round(12).tolist() for W in self.matrices(n).values()]),
             "the code of the step": f"checksum {digest(self.graphs)}",
         }
 
@@ -150,7 +158,7 @@ def _at_step(value: object, t: int) -> object:
     return float(value(t)) if callable(value) else value
 
 
-def _checksum(data: object) -> str:
+def checksum(data: object) -> str:
     return f"checksum {zlib.crc32(repr(data).encode()):08x}"
 
 

@@ -46,7 +46,7 @@ class Summary(Told):
 
     Attributes
     ----------
-    steps : of the method, which were timed.
+    steps, rounds : of the method, which were timed.  The means of few communication rounds are rough.
     seconds_per_step : wall-clock time.
     waiting_per_step, optimizer_per_step : its parts in which the optimiser waited, and in which it computed.
     bytes_per_step : sent by this rank, without the headers of TCP.
@@ -57,6 +57,7 @@ class Summary(Told):
     """
 
     steps: int
+    rounds: float
     seconds_per_step: float
     waiting_per_step: float
     optimizer_per_step: float
@@ -79,6 +80,8 @@ class Summary(Told):
         if self.delta is not None:
             promise = f"; theorems assume {self.guaranteed_delta:.3g}" if self.guaranteed_delta else ""
             lines.append(f"The compressor's delta was {self.delta:.3g}, and at least {self.least_delta:.3g}{promise}.")
+        if self.rounds < FEW_ROUNDS:
+            lines.append(f"These means are rough, since they cover only {self.rounds:.2g} communication rounds.")
         if self.causes:
             lines += ["Likely causes of the gap:", *(f"  - {cause}" for cause in self.causes)]
         return "\n".join(lines)
@@ -96,7 +99,7 @@ def summarise(
         raise UsageError("no step has been timed yet; take at least two before summary().")
     sums = totals.seconds, totals.waiting, totals.in_step - totals.waiting, totals.bytes_sent
     seconds, waiting, own, sent = (total / totals.steps for total in sums)
-    summary = Summary(totals.steps, seconds, waiting, own, sent)
+    summary = Summary(totals.steps, totals.steps / worker.method.rounds(worker.h), seconds, waiting, own, sent)
     contraction, code = worker.operations.contraction, worker.averages.code
     if code and contraction.count:
         summary = replace(
@@ -150,7 +153,7 @@ def _causes(summary: Summary, predicted: float, worker: Worker, latency: float, 
     if 1 / LARGE_GAP <= ratio <= LARGE_GAP:
         return []
     causes = []
-    if summary.steps < FEW_ROUNDS * worker.method.rounds(worker.h) * (1 + getattr(worker.h, "tau", 0)):
+    if summary.rounds < FEW_ROUNDS * (1 + getattr(worker.h, "tau", 0)):
         causes.append("The run is too short to show its steady pace.")
     if ratio < 1:
         return [*causes, "The network is faster than you said. The latency is one way, so half of ping's round trip."]

@@ -67,6 +67,10 @@ class Value:
     def missing_inputs(self) -> list[Value]:
         return [value for value in values_in(self.inputs) if not value.is_here]
 
+    @property
+    def recipe_size(self) -> int:
+        return 1 + sum(value.recipe_size for value in values_in(self.recipe[1])) if self.recipe else 0
+
     def get(self) -> Tensor:
         """Wait for the numbers.  A long round makes a long chain, so this uses no recursion."""
         stack = [self]

@@ -25,6 +25,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind
 
 SPARE_STEPS = 2  # an exchange may begin a step early, and be used a step late
+MOST_IDLE_STEPS = 1000  # without a gradient; such a step would otherwise never return to the training loop
 
 
 @dataclass
@@ -145,7 +146,10 @@ class Worker:
 
     def advance(self) -> Tensor:
         """Go on to the next gradient, and return its point, (d,)."""
+        first = self.progress.t
         while (gradient := self._next_gradient()) is None:
+            if self.progress.t > first + MOST_IDLE_STEPS:
+                raise Unsupported(f"{self.method.name} takes no gradient in {MOST_IDLE_STEPS} steps from step {first}.")
             tossed = len(self.progress.coins)
             self._compute(self._open_nodes())
             if len(self.progress.coins) > tossed:
