@@ -49,6 +49,8 @@ SUMMARY = (
     "and an outer step with momentum applies that average one round late."
 )
 UNCLIPPED = "co2(H=48, beta=0.5, tau=1)"
+_OUTER = "alpha=[0.25, 0.5, 1]"
+_TUNED = f"limit=1, {_OUTER}, beta=[0, 0.5, 0.9], penalty=[1, 2, 4]"
 _BOUNDED: Asked = {"problem": SIGMOID, "workers": 8, "latency": "1ms:1s:4"}
 EXPERIMENT = Experiment(
     headline="On a cluster with little bandwidth, CO2 hides all communication and still trains as well as "
@@ -59,41 +61,46 @@ EXPERIMENT = Experiment(
             "a noisy logistic regression",
             {"problem": "logistic(data=digits_squares, lam=0.0002, batch=1)", "workers": 8},
             Varied("bandwidth", ("100Gbit/s", "10Gbit/s", "1Gbit/s", "100Mbit/s"), at="1Gbit/s"),
-            method=Contender("CO2", "co2(H=48, tau=1, limit=1, beta=[0, 0.5, 0.9])"),
+            method=Contender("CO2", f"co2(H=48, tau=1, {_TUNED})"),
             baseline=Contender("SGD with momentum", "sgd_momentum(beta=[0, 0.5, 0.9])"),
-            switched_off=Contender("SlowMo with clipping", "co2(H=48, tau=0, limit=1, beta=[0, 0.5, 0.9])"),
+            switched_off=Contender("SlowMo with clipping", f"co2(H=48, tau=0, {_TUNED})"),
         ),
         Race(
             "the small language model",
             {"problem": "language(batch=16)", "budget": 1024},
             Varied("bandwidth", ("400Gbit/s", "40Gbit/s", "4Gbit/s", "400Mbit/s"), at="4Gbit/s"),
-            method=Contender("CO2", "co2_adam(H=12, tau=1, beta=[0, 0.5])"),
+            method=Contender("CO2", f"co2_adam(H=12, tau=1, {_OUTER}, beta=[0, 0.5])"),
             baseline=Contender("Adam", "adam(theta=0.95)"),
-            switched_off=Contender("SlowMo with clipping", "co2_adam(H=12, tau=0, beta=[0, 0.5])"),
+            switched_off=Contender("SlowMo with clipping", f"co2_adam(H=12, tau=0, {_OUTER}, beta=[0, 0.5])"),
             batches=(1, 2, 4, 8, 16),
         ),
     ),
     setting="The rounds have 48 steps of SGD on the regression, and 12 steps of Adam on the language model; the paper "
     "uses both lengths. The answers are for a link on which an average takes almost one round, since CO2 then just "
-    "hides it. Without its overlap, CO2 waits for each average, as SlowMo does. The outer momentum is tuned, and so "
-    "is that of SGD.",
+    "hides it. Without its overlap, CO2 waits for each average, as SlowMo does. The outer learning rate and the "
+    "outer momentum are tuned, and so is the momentum of SGD. The gap penalty is a constant, as in the released code; "
+    "we do not have the paper's formula for it. It is tuned on the regression. On the language model it stays at 1, "
+    "since apart from the clipping it only divides the outer learning rate.",
     hindsight="The regression takes one sample a batch. With eight, SlowMo had finished in 16 rounds, and CO2 was up "
-    "to four times slower. A trial with one sample had then shown a gain.",
+    "to four times slower. A trial with one sample had then shown a gain. The outer learning rate is tuned "
+    "because a trial on the map had shown that 1 is too large on slow links.",
     finding="At the given batch the effect appears: CO2 keeps its time while the link gets a hundred times slower, and "
     "the synchronous methods fall far behind. Most of this comes from the local steps. With a larger batch, Adam "
-    "ties with CO2. On the small regression, SGD with momentum is faster than CO2 once it takes exact gradients. "
+    "comes close. On the small regression, SGD with momentum is faster than CO2 once it takes exact gradients. "
     "The overlap itself can at most halve the time of a round, while the late averages "
-    "cost further steps. It pays on the regression where an average takes about one round, and only breaks even on "
+    "cost further steps. It helps on the regression where an average takes about one round, and only breaks even on "
     "the language model. On much faster or slower links, SlowMo is at least as fast, and on the language model "
-    "about twice as fast.",
+    "clearly faster.",
     our_bound=Contender("CO2 without clipping", UNCLIPPED, _BOUNDED),
     papers_bound=Contender("CO2 without clipping", UNCLIPPED, {**_BOUNDED, "claim": "co2.1"}),
     map=Map(
         "How many local steps for which latency?",
         "The map has CO2 without clipping on the noisy regression, with each average one round late. "
-        "Every cell gets its best step size and batch, and the best cell is the one that gains most over SGD.",
+        "Every cell gets its best inner and outer learning rate and its best batch. That covers a constant gap "
+        "penalty, which only divides the outer learning rate here. The best cell is on the network where CO2 gains "
+        "most over SGD.",
         {
-            "methods": ["co2(beta=0.5, tau=1)"],
+            "methods": ["co2(beta=0.5, tau=1, alpha=[0.125, 0.25, 0.5, 1])"],
             "over": {"H": "1|4|12|48|192", "latency": "10ms|100ms|1s|10s"},
             "problem": "logistic(data=digits_squares, lam=0.0002, batch=1)",
             "workers": 8,
