@@ -13,14 +13,14 @@ import verify_rates as vr
 
 OVER = {"tau": [0, 1, 2, 4], "delta": [0.03, 0.1, 1]}
 NETWORK = {"compute": "200ms", "latency": "1s", "bandwidth": "100Mbit/s"}
-SPLITS = {"alike": "homogeneous", "unlike": "label"}
+SPLITS = {"IID": "homogeneous", "non-IID": "label"}
 HEAD = """## The predicted best cell of a map
 
-`python benchmarks/best_cell.py` maps delayed EF-SGD over four delays and three shares, on the demo's network.
+`python benchmarks/best_cell.py` maps delayed EF-SGD over four delays and three compression ratios, on one slow network.
 The tasks are logistic regressions with the ridge 0.002 on three data sets of scikit-learn, and were fixed before the
 first run. A cell is (tau, delta). The *cost* is the simulated time of the predicted cell over that of the best one.
 
-| data | workers | best cell | its gain over SGD | predicted cell | cost | predicted over simulated, all cells |
+| data | split | best cell | its gain over SGD | predicted cell | cost | predicted over simulated, all cells |
 | --- | --- | --- | --- | --- | --- | --- |"""
 
 

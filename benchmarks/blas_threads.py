@@ -55,7 +55,7 @@ def main() -> None:
         "",
         "The package limits BLAS to one thread, so that no answer depends on the number of cores. "
         f"This is its cost for logistic regression on {SAMPLES:,} dense samples with {FEATURES:,} features and "
-        f"{WORKERS} workers, in seconds on the clock. Each time is the median of {REPEATS}, on {cpu_count()} cores of "
+        f"{WORKERS} workers, in wall-clock seconds. Each time is the median of {REPEATS}, on {cpu_count()} cores of "
         f"{processor()}; the command is `python benchmarks/blas_threads.py`.",
         "",
         f"| job | one thread | {cpu_count()} threads | ratio |",

@@ -64,7 +64,7 @@ The problem is `{{problem}}`, and each call starts with an empty cache.
 | `--predict-only`, on all default networks | {{alone}} |
 | `--latency {LATENCY}`, with runs and the worst case | {{whole}} |
 
-| method | predicted seconds | measured seconds | ratio |
+| method | predicted seconds | simulated seconds | ratio |
 | --- | --- | --- | --- |
 {{rows}}"""
 

@@ -77,7 +77,7 @@ def main() -> None:
         "| --- | --- | --- | --- |",
         *rows,
         "",
-        f"Tuning the step size of the second row with `--target 0.01` takes {tuning_time:.0f} s at H = 100.",
+        f"Tuning the learning rate of the second row with `--target 0.01` takes {tuning_time:.0f} s at H = 100.",
     ]
     write_section("\n".join(lines))
 

@@ -34,7 +34,7 @@ These data and methods were held out: the [quadratic model](../reference/predict
 Each method is tuned on each task for six networks. A case is one distinct run, on the network where it is predicted
 worst. The prediction and the runs each choose their own parameters, and the ratio is predicted over tuned time.
 Tuning starts at the model's choice, and if runs confirm it, skips the choices that the model finds much slower.
-Both share the modelled time of a step. Where only one side arrives, the case is a miss. {left_out}
+Both share the modelled time of a step. Where only one side reaches the target, the case is a miss. {left_out}
 
 {table}
 
@@ -42,7 +42,7 @@ A case has a warning if a run at the model's choice is off by more than 1.5 time
 So the warning catches nearly every miss by its design.
 """
 OF_ALIKE = """
-Those workers hold samples that are sorted by label. In the next table they are shuffled, so local steps pay.
+Those data are non-IID: the samples are sorted by label. The next table has IID data, on which local steps help.
 The row `digits` and all methods but `local_momentum` are not held out.
 
 {table}
@@ -119,7 +119,7 @@ def section(specs: list[str], with_network: bool) -> str:
     count = len(everything) - len(frame)
     text = TEXT.format(
         arguments=" ".join([*(Path(spec).name for spec in specs), *["--network"] * with_network, "--write"]),
-        left_out=f"In {count} more cases neither arrives." if count else "No case is left out.",
+        left_out=f"In {count} more cases neither reaches it." if count else "No case is left out.",
         table=table(rows_of(frame)),
     )
     text += on_alike_workers(specs)

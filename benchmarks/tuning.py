@@ -30,16 +30,16 @@ MOST = 1.25
 
 TEXT = """## Tuning against a full grid
 
-`python benchmarks/tuning.py {arguments}` divides the times that `compare` measures by the best ones of a full grid.
-The grid has 29 step sizes with the ratio 1.41, 1 to 512 batches, and H, tau or 1/delta in powers of 2.
-Two seeds pick its four best points, and eight others measure them.
+`python benchmarks/tuning.py {arguments}` divides the simulated times of `compare` by the best ones of a full grid.
+The grid has 29 learning rates with the ratio 1.41, 1 to 512 batches, and H, tau or 1/delta in powers of 2.
+Two seeds pick its four best points, and eight others evaluate them.
 Each cell has the latencies 10 ms and 1 s. A dash means that no point of the grid came within 1.25 times.
 
 | task | {methods} |
 | --- | --- | --- | --- | --- |
 {rows}
 
-On the sigmoid loss, one round with just the right step size can end on a plateau, and a local search misses that.
+On the sigmoid loss, one round with just the right learning rate can end on a plateau, and a local search misses that.
 The rows of `breast_cancer` are not held out.
 """
 
