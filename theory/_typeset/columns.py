@@ -24,6 +24,7 @@ POINTS = (  # the widths of signs in Computer Modern at 10 pt; the first pattern
 )
 MAX_DEPTH = 3  # of the brackets inside which a row is broken
 TWO_COLUMNS = PREAMBLE.replace("{article}", "[twocolumn]{article}").replace("2.2cm", "0.875in,columnsep=0.25in")
+OPENING = r"\begingroup\sloppy\allowdisplaybreaks\leftmargini=2.6em"  # the margin holds a label such as (A1)
 DISPLAY = re.compile(r"\\begin\{align\*\}\n(.*?)\n\\end\{align\*\}", re.DOTALL)
 CONTINUED_ROW = re.compile(r" \\\\\n&(?:\\qquad)* ?\{\}")
 TOKEN = re.compile(r"\\[A-Za-z]+|\\.|\|\|\|(?:\^2)?| [-+=] |, |.", re.DOTALL)
@@ -39,7 +40,7 @@ def at_width(blocks: Iterable[Block], width: str) -> Latex:
     page = Latex.of(blocks)
     text = DISPLAY.sub(lambda display: _narrowed(display[1]).latex(), page)
     text = text.replace(r", \frac", r", \allowbreak\frac")  # TeX breaks no list of limits by itself
-    column = Latex.of([Written(f"\\begingroup\\sloppy\\allowdisplaybreaks\n{text}\\par\\endgroup", page.markdown)])
+    column = Latex.of([Written(f"{OPENING}\n{text}\\par\\endgroup", page.markdown)])
     column._preamble = TWO_COLUMNS
     return column
 
@@ -94,7 +95,8 @@ def _pieces(formula: str, depth: int = 0) -> Iterator[str]:
     pieces, groups, brackets = [""], 0, 0
     for token in TOKEN.findall(formula):
         is_break = token in (" + ", " - ", r"\quad", *RELATIONS) or (depth and token in (r"\,", r"\cdot", r"\text"))
-        if (is_break or pieces[-1].endswith(", ")) and not groups and brackets < max(depth, 1):
+        is_whole = groups or pieces[-1].endswith("(1")  # a factor such as (1 - beta)
+        if (is_break or pieces[-1].endswith(", ")) and not is_whole and brackets < max(depth, 1):
             pieces.append("")
         pieces[-1] += token
         groups += GROUPS.get(token, 0)

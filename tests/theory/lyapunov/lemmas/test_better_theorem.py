@@ -48,7 +48,7 @@ def test_a_better_order_is_stated_and_the_other_bound_stays():
     [
         ("ef_sgd.nonconvex", {}, ""),
         ("ef21.nonconvex", {}, ""),
-        ("marina.nonconvex", {}, "A second theorem .* neither is better throughout."),
+        ("marina.nonconvex", {}, "A second theorem, for gamma <= .* neither is better throughout."),
         ("diloco.late_compressed.nonconvex", {"beta": "no time"}, "This bound is for the given beta; a second .*"),
     ],
 )
@@ -63,7 +63,8 @@ def test_the_answer_says_if_each_theorem_has_a_better_order():
     certificate = stored("dd_ef_sgd.strong")
     certificate["parameters"][-1]["highs"] = [["<=", "1/(32*L*tau^2)"], ["<=", "delta/(32*L)"]]
     answer = answer_for(certificate)
-    assert answer.limit == unchecked(certificate).limit and "neither is better throughout" in answer._short()
+    assert answer.limit == unchecked(certificate).limit and "neither is better throughout" in answer._warnings[-1]
+    assert "neither bound is better throughout" in answer.latex()
 
 
 def test_a_second_theorem_with_other_assumptions_cites_its_own():
@@ -116,7 +117,7 @@ def test_growing_noise_has_a_warning_on_the_order_in_h_unless_lemmas_prove_it():
 
 
 def without_layout(text):
-    return re.sub(r"\\\\|\\(?:q?quad|allow\w+|\w+group|sloppy|par)\b|\{\}|[&\s]", "", text)
+    return re.sub(r"\\\\|\\(?:q?quad|allow\w+|\w+group|sloppy|leftmargini\S+|par)\b|\{\}|[&\s]", "", text)
 
 
 @pytest.mark.exhaustive(in_ci=["local_sgd.nonconvex", "dd_ef_sgd.strong"])

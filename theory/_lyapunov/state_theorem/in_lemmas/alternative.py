@@ -20,7 +20,8 @@ def advantages(of_lemmas: TheoremOfLemmas) -> Iterator[str]:
     if names:
         yield f"this bound is for the given {names}; a second theorem covers a range of values, but may be weaker"
     if of_lemmas.has_better_order:
-        yield f"{'that' if names else 'a second'} theorem has one better order, but neither is better throughout"
+        other = f"{'that' if names else 'a second'} theorem, for gamma <= {of_lemmas.bound.limit()},"
+        yield f"{other} has a better order in one place, but neither is better throughout"
 
 
 def in_full(other: Wording, stated: Wording) -> str:
