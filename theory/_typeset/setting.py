@@ -173,6 +173,11 @@ class Setting:
         yield Paragraph(self._mean_model, "Assume:")
         yield Items([_in_a_paper(assumption) for assumption in self.statement.assumptions])
 
+    def before_theorem(self) -> Iterator[Block]:
+        """The same as an appendix has them: under headings, and with a number for each assumption."""
+        yield from self.algorithm()
+        yield from self.assumptions()
+
     def algorithm(self) -> Iterator[Block]:
         """The rule under a heading and the method's title, to stand before a theorem."""
         opening, *rule = self._rule(self.method.title if self.method else "")

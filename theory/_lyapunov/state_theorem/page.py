@@ -20,7 +20,7 @@ def setting_of(wording: Wording) -> Setting:
 def statement_of_page(wording: Wording) -> list[Block]:
     """The algorithm, the numbered assumptions, and the theorem that cites them."""
     setting = setting_of(wording)
-    return [*setting.algorithm(), *setting.assumptions(), theorem_of_page(wording, setting)]
+    return [*setting.before_theorem(), theorem_of_page(wording, setting)]
 
 
 def theorem_of_page(wording: Wording, setting: Setting) -> Environment:
