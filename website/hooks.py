@@ -68,6 +68,7 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
         return LOCAL_LINK.sub(on_site, prose).replace("<details>", "<details markdown>")
 
     markdown = _outside_code(LIST_AFTER_TEXT.sub(r"\1\n", markdown), adapted)
+    markdown = markdown.replace("\n```text\n", "\n```{ .text .printed }\n")  # answers get the style that fits tables
     if uri.startswith("tutorials/"):
         name = posixpath.basename(origin)
         markdown += f"\n\n---\n\nThis page is the notebook [{name}]({name}){{ download }}, with its stored outputs.\n"
