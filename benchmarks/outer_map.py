@@ -22,7 +22,7 @@ from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov.contraction import quick_rate
 
 PAGE = Path(__file__).parents[1] / "docs" / "findings" / "outer.md"
-Pair = tuple[float, float]  # outer rate and momentum
+Pair = tuple[float, float]  # outer learning rate and momentum
 NAMED = [(0.7, 0.9), (1.0, 0.0), (0.7, 0.5)]
 LONG_GRID = [(rate / 5, momentum / 10) for rate in range(1, 16) for momentum in range(10)]
 NETWORK = "network(data=digits, n=4, hidden=8, batch=8)"
@@ -138,7 +138,7 @@ def figure() -> None:
     for name, pair in zip(("usual", "plain averaging"), NAMED, strict=False):
         axes.plot(*pair, "ko", clip_on=False)
         axes.annotate(name, pair, xytext=(6, 2), textcoords="offset points")
-    axes.set(xlabel="outer rate", ylabel="outer momentum", title="H = 4, mu/L = 0.1, no delay")
+    axes.set(xlabel="outer learning rate", ylabel="outer momentum", title="H = 4, mu/L = 0.1, no delay")
     made.savefig(PAGE.parents[1] / "figures" / "outer.png", dpi=110)
 
 

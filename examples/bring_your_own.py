@@ -54,7 +54,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
 
 
 @vr.method(state=State, hyper=Hyper)

@@ -68,7 +68,7 @@ def number(name: str, value: Any, least: float = -math.inf, strict: bool = False
     if x < least or (strict and x == least):
         raise UsageError(f"{name} must be {'more than' if strict else 'at least'} {least:g}, not {value!r}.")
     if whole and x != int(x):
-        raise UsageError(f"{name} must be a whole number, not {value!r}.")
+        raise UsageError(f"{name} must be an integer, not {value!r}.")
     return int(x) if whole else x
 
 

@@ -73,7 +73,7 @@ def read_value(owner: str, key: str, text: str, kind: type) -> Any:
         value = kind(read if isinstance(read, float) and read.is_integer() else text)  # 1e6 is a whole number
     except ValueError:
         raise UsageError(
-            f"{key} of {owner} must be {'a whole number' if kind is int else 'a number'}, not {text!r}."
+            f"{key} of {owner} must be {'an integer' if kind is int else 'a number'}, not {text!r}."
         ) from None
     if not math.isfinite(value):
         raise UsageError(f"{key} of {owner} must be finite, not {text!r}.")

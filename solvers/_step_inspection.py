@@ -48,7 +48,7 @@ def _wrong_number(op: str, values: list[Any], tau: int) -> str:
         least = int(min(value for value in values if value is not None))
         what = {"group_mean": "the size of a group", "newton_schulz": "rows"}.get(op, "each of rank and rows")
         if least < 1:
-            return f"{what} must be a whole number of at least 1, not {least}."
+            return f"{what} must be an integer of at least 1, not {least}."
     elif op == "seldom" and not (values[1] is not None and values[1] >= 1):
         return f"seldom needs a period of at least 1, not {values[1]}."
     elif op == "cut_rank" and not (values[1] >= 1 and values[2] >= 0):
@@ -56,10 +56,10 @@ def _wrong_number(op: str, values: list[Any], tau: int) -> str:
     elif op in ("factor_step", "factor_mean") and min(values[2:4]) < 1:
         return f"{op} needs rows >= 1 and group >= 1, not rows = {values[2]} and group = {values[3]}."
     elif op in ("factor_step", "factor_mean") and any(rank < 0 or rank % 1 for rank in values[4:]):
-        return f"the rank of {op} must be a whole number of at least 0, not {values[4]}."
+        return f"the rank of {op} must be an integer of at least 0, not {values[4]}."
     elif op == "item":
         if not isinstance(values[1], numbers.Integral):
-            return f"the index of a queue must be a whole number, not {values[1]!r}."
+            return f"the index of a queue must be an integer, not {values[1]!r}."
         if not -tau <= int(values[1]) < tau:
             return f"a queue of tau = {tau} items has no item {values[1]}."
     return ""

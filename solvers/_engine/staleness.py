@@ -73,7 +73,7 @@ class Ages:
             raise UsageError(f"delays has the ages of {len(table)} rounds, but the run has {self.rounds}.")
         table = table[: self.rounds].reshape(self.rounds, -1)
         if not np.all((table >= ABSENT) & (table == np.floor(table))):
-            raise UsageError(f"an age is a whole number from 0 on, or {ABSENT} for a worker that does not arrive.")
+            raise UsageError(f"an age is an integer from 0 on, or {ABSENT} for a worker that does not arrive.")
         if table.max() > self.tau:
             raise UsageError(f"an age of {table.max():g} rounds exceeds tau = {self.tau}; make tau as large.")
         table = np.ascontiguousarray(np.broadcast_to(table, (self.rounds, self.n)), np.int64)

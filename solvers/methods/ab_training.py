@@ -22,7 +22,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 5  # steps between two synchronisations
     full: int = 1  # those of them that train the whole matrix, after each synchronisation
     warmup: int = 0  # steps on the whole matrix before the first split

@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
 
 
 @method(state=State, hyper=Hyper, start=("x", "y"), paper="acco", title="ACCO")
@@ -33,7 +33,7 @@ class AdamState(NamedTuple):
 
 
 class AdamHyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float = 0.9  # memory of the mean
     theta: float = 0.95  # memory of the squares
     eps: float = 1e-8  # added to the root

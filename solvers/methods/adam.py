@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float = 0.9  # memory of the mean
     theta: float = 0.999  # memory of the squares
     eps: float = 1e-8  # added to the root

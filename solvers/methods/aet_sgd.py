@@ -18,7 +18,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size of the first round
+    gamma: float  # learning rate of the first round
     H: int = 1  # local steps of a round after the warm-up
     growth: int = 10  # in the warm-up, round r has growth*r steps; growth is at least 1
     warmup: int = 0  # steps of the warm-up

@@ -9,7 +9,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     tau: int = 1  # the largest age of a worker's model, in updates of the server
 
 

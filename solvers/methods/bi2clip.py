@@ -12,9 +12,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # inner step size, constant or a schedule, as are the thresholds
+    gamma: float  # inner learning rate, constant or a schedule, as are the thresholds
     H: int = 1  # local steps of a round
-    eta: float = 1.0  # outer step size
+    eta: float = 1.0  # outer learning rate
     low: float = 0.0  # thresholds of the inner clipping
     high: float = NONE
     low_outer: float = 0.0  # thresholds of the outer clipping

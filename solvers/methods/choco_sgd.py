@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     eta: float = 0.5  # consensus step size
 
 

@@ -12,9 +12,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # inner step size
+    gamma: float  # inner learning rate
     H: int = 1  # local steps of a round
-    alpha: float = 1.0  # outer step size
+    alpha: float = 1.0  # outer learning rate
     beta: float = 0.0  # outer momentum
     tau: int = 1  # staleness in rounds
     penalty: float = 1.0  # gap penalty Lambda, constant as in the released code, or a schedule

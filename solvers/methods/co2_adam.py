@@ -28,9 +28,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # inner step size
+    gamma: float  # inner learning rate
     H: int = 1  # local steps of a round
-    alpha: float = 1.0  # outer step size
+    alpha: float = 1.0  # outer learning rate
     beta: float = 0.5  # outer momentum
     tau: int = 1  # staleness in rounds
     limit: float = 1.0  # clipping threshold of the outer momentum

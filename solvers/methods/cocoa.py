@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size of the local solver
+    gamma: float  # learning rate of the local solver
     H: int = 1  # its steps in a round
     ridge: float = 0.01  # every f_i is a convex loss plus ridge*||x||^2/2
     divisor: float = 1.0  # of the machines' updates, with sigma' = n/divisor: 1 adds them (CoCoA+), n averages them

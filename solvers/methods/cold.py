@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     eta: float = 0.5  # weight of a mixing
     beta: float = 1.0  # share of a message that the estimate takes up: 1 in COLD, 1/(1+omega) in LEAD
     s: float = 1.0  # scale in front of the compressor, s C(u/s); a schedule in Dyna-COLD

@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size, constant (the memory is in gradient units)
+    gamma: float  # learning rate, constant (the memory is in gradient units)
     tau: int = 0  # staleness: an average is applied tau steps after its gradients
 
 

@@ -27,9 +27,9 @@ NO_RATE = {
 
 
 class Hyper(NamedTuple):
-    gamma: float  # inner step size
+    gamma: float  # inner learning rate
     H: int = 2  # local steps between two synchronisations of a fragment
-    alpha: float = 0.7  # outer rate
+    alpha: float = 0.7  # outer learning rate
     beta: float = 0.9  # outer momentum
     parts: int = 2  # fragments of the model, at most H of them
     tau: int = 1  # local steps while a fragment travels

@@ -30,7 +30,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float  # momentum
     alpha: float = 1.0  # share of the message that is taken out of the momentum
     wd: float = 0.0  # weight decay

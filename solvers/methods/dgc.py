@@ -18,7 +18,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float  # momentum
     nesterov: Annotated[int, range(2)] = 0  # 1: the accumulated direction looks one step ahead
 

@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
 
 
 @method(state=State, hyper=Hyper, paper="nedic_2017", title="DIGing")

@@ -29,9 +29,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # inner step size
+    gamma: float  # inner learning rate
     H: int = 1  # local steps of a round
-    alpha: float = 0.7  # outer rate
+    alpha: float = 0.7  # outer learning rate
     beta: float = 0.9  # outer momentum
     tau: int = 0  # rounds by which an average is late
     # 1: the progress is compressed; 2: with error feedback; 3: its mean is compressed too
@@ -85,9 +85,9 @@ class StreamingState(NamedTuple):
 
 
 class StreamingHyper(NamedTuple):
-    gamma: float  # inner step size
+    gamma: float  # inner learning rate
     H: int = 1  # local steps of a round
-    alpha: float = 0.7  # outer rate
+    alpha: float = 0.7  # outer learning rate
     beta: float = 0.9  # outer momentum
     parts: int = 2  # parts of the model, at most H of them
     tau: int = 1  # local steps while a part travels
@@ -135,9 +135,9 @@ class HierarchicalState(NamedTuple):
 
 
 class HierarchicalHyper(NamedTuple):
-    gamma: float  # inner step size
+    gamma: float  # inner learning rate
     H: int = 1  # local steps of a round
-    alpha: float = 0.7  # outer rate
+    alpha: float = 0.7  # outer learning rate
     beta: float = 0.9  # outer momentum
     K: int = 1  # steps between two averages within a group
     group: int = 2  # workers of a group

@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 1  # updates of a copy between a pull and a push
     tau: int = 1  # rounds by which a push is late
 

@@ -12,7 +12,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     p: float  # probability that a worker moves its reference point to x
     theta: float = 1.0  # weight of the present iterate in the average
 

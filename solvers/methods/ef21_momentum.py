@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     eta: float = 0.1  # weight of the new gradient; 1 gives EF21
 
 

@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float = 1.0  # share of a message that the memory takes (the paper's lambda)
     alpha: float = 1.0  # share of a message that the step takes (the paper's nu)
 

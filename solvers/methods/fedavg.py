@@ -10,10 +10,10 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # local step size
+    gamma: float  # local learning rate
     H: int = 1  # local steps of a round
     p: float = 1.0  # probability that a worker takes part in a round
-    alpha: float = 1.0  # server step size
+    alpha: float = 1.0  # server learning rate
 
 
 @method(

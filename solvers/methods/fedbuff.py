@@ -11,10 +11,10 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # local step size
+    gamma: float  # local learning rate
     tau: int = 1  # the largest age of a client's model, in rounds
     H: int = 1  # local steps of a client
-    alpha: float = 1.0  # server step size
+    alpha: float = 1.0  # server learning rate
 
 
 @method(state=State, hyper=Hyper, start=("x", "y", "z"), rounds=lambda h: h.H, title="FedBuff")

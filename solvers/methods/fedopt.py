@@ -12,9 +12,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size of the clients
+    gamma: float  # learning rate of the clients
     H: int = 1  # local steps of a round
-    eta: float = 0.1  # step size of the server
+    eta: float = 0.1  # learning rate of the server
     beta: float = 0.9  # memory of m
     theta: float = 0.99  # memory of v
     eps: float = 1e-3  # added to the root; the paper's tau

@@ -9,7 +9,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 2  # steps between two global averages
 
 

@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
 
 
 @method(state=State, hyper=Hyper, paper="cold", title="Gradient tracking")

@@ -27,7 +27,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size of one worker; the server adds the updates of all
+    gamma: float  # learning rate of one worker; the server adds the updates of all
     pull: int = 5  # a cached entry is fetched again if it is behind by more updates than this
     push: int = 5  # an entry is pushed once it has more pending updates than this
 

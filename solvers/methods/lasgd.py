@@ -10,7 +10,7 @@ class Background(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 1  # local steps while one average is under way
 
 
@@ -32,7 +32,7 @@ class Grouped(NamedTuple):
 
 
 class GroupedHyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 1  # updates of a copy between two averagings
     tau: int = 0  # delay of a device's gradient: the number of devices in a machine minus one
 

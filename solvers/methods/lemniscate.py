@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size, 1/L
+    gamma: float  # learning rate, 1/L
     a: float  # weight of a step in z, a schedule
     b: float  # weight of z in x, a schedule
 

@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # local step size
+    gamma: float  # local learning rate
     H: int = 1  # local steps of a round
     beta: float = 0.9  # momentum
 

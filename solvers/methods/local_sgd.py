@@ -9,7 +9,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 1  # local steps between two averagings
 
 

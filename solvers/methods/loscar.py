@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 1  # local steps of a round
     Q: int = 0  # local steps while the average is under way, fewer than H
 

@@ -8,7 +8,7 @@ NO_RATE = {"loscar_unequal": "a rate with a shared mask needs workers that are a
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 2  # local steps of a fast worker in a round
     Q: int = 0  # those of them while the average is under way, fewer than H
     slow: int = 1  # number of slow workers; they come first

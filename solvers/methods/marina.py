@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     p: float = 0.5  # probability that whole gradients are sent
     # 1: the estimate starts at the whole gradient at x0, as in the paper; 0: at zero
     warm: Annotated[int, range(2)] = 0

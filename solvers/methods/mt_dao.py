@@ -21,7 +21,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta_1: float = 0.9  # decay of the first momentum
     omega_1: float = 0.5  # its weight in the direction
     K_1: int = 1  # it is averaged every K_1 steps

@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     p_x: float = 1.0  # probability that the models are averaged after a step
     beta_1: float = 0.0  # decay of the first momentum
     omega_1: float = 0.0  # its weight in the direction

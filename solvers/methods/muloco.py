@@ -13,9 +13,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # inner step size
+    gamma: float  # inner learning rate
     H: int = 1  # local steps of a round
-    alpha: float = 0.7  # outer rate
+    alpha: float = 0.7  # outer learning rate
     beta: float = 0.9  # outer momentum
     beta_1: float = 0.9  # inner momentum
     rows: int = 8  # the model is one matrix with at most this many rows

@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float = 0.95  # memory of the mean
     nesterov: Annotated[int, range(2)] = 1  # 1: look ahead, orthogonalise (1 - beta) g + beta m
     corrected: Annotated[int, range(2)] = 0  # 1: the look ahead has the bias correction of NAdam, as in Optax

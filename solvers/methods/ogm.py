@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     a: float  # weight of the last move of y, constant or a schedule
     b: float  # weight of the last gradient step
 

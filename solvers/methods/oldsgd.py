@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size, constant within a round
+    gamma: float  # learning rate, constant within a round
     H: int = 1  # local steps of a round
 
 

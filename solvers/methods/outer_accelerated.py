@@ -11,9 +11,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # local step size
+    gamma: float  # local learning rate
     H: int = 1  # local steps of a round
-    alpha: float = 1.0  # outer step size
+    alpha: float = 1.0  # outer learning rate
 
 
 @method(state=State, hyper=Hyper, start=("x", "y", "z"), rounds=lambda h: h.H, paper="khaled_2025")

@@ -11,9 +11,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # local step size
+    gamma: float  # local learning rate
     H: int = 1  # local steps of a round
-    alpha: float = 0.7  # outer step size
+    alpha: float = 0.7  # outer learning rate
     beta: float = 0.9  # outer momentum
 
 

@@ -12,7 +12,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float = 0.9  # momentum
     rank: int = 1  # of what is sent
     rows: int = 8  # the model is one matrix with at most this many rows

@@ -16,7 +16,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
 
 
 @method(state=State, hyper=Hyper, paper="resource_allocation", compressor="logarithmic")

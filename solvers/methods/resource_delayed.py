@@ -16,7 +16,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     tau: int = 0  # delay of every link, in steps
 
 

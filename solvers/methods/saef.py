@@ -12,7 +12,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     alpha: float = 1.0  # share of the residual that is stepped ahead: 1 SAEF, 0 plain error feedback
     P: int = 0  # residuals are averaged every P steps; 0: never
     beta: float = 0.0  # momentum

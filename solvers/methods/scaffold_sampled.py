@@ -12,10 +12,10 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # local step size
+    gamma: float  # local learning rate
     H: int = 1  # local steps of a round
     p: float = 0.5  # probability that a worker takes part in a round
-    alpha: float = 1.0  # server step size
+    alpha: float = 1.0  # server learning rate
     warm: Annotated[int, range(2)] = 0  # 1: all control variates start at the mean of H gradients at x0; 0: at zero
 
 

@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float = 0.9  # decay of the momentum
     nesterov: Annotated[int, range(2)] = 0  # 1: look ahead, step along g + beta u
 

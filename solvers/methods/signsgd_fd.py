@@ -36,7 +36,7 @@ class Counted(NamedTuple):
 
 
 class Attacked(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     attackers: int = 0  # number of attackers; they are the first workers
     p: float = 1.0  # probability that an attacker flips a sign; 1 inverts all signs
 

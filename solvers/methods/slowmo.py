@@ -11,9 +11,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # inner step size, constant within a round
+    gamma: float  # inner learning rate, constant within a round
     H: int = 1  # local steps of a round
-    alpha: float = 1.0  # outer step size, in units of gamma
+    alpha: float = 1.0  # outer learning rate, in units of gamma
     beta: float = 0.0  # outer momentum
 
 

@@ -20,10 +20,10 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # inner step size
+    gamma: float  # inner learning rate
     H: int = 1  # local steps of a round
     high: float = 1.0  # gradients are clipped to this norm
-    eta: float = 0.1  # outer step size
+    eta: float = 0.1  # outer learning rate
     beta: float = 0.0  # outer momentum (Adam)
     keep: float = 1.0  # v = keep*v + fresh*D^2: (1, 1) is Adagrad, (b, 1-b) RMSProp and Adam
     fresh: float = 1.0

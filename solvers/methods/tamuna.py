@@ -11,7 +11,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     q: float = 0.5  # probability that a round ends after a step
     p: float = 0.5  # share of the workers that take part in a round
     eta: float = 0.25  # step of the control variates

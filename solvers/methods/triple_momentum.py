@@ -10,7 +10,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float  # momentum
     eta: float  # extrapolation
 

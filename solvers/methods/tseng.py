@@ -9,7 +9,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
 
 
 @method(state=State, hyper=Hyper, start=("x",), paper="splitting")

@@ -9,7 +9,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     H: int = 2  # local steps of a round
     slow: int = 1  # number of slow workers; they come first
     K: int = 1  # local steps of a slow worker, at most H

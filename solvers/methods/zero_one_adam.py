@@ -23,7 +23,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float  # memory of the momentum
     theta: float = 0.999  # memory of the squares
     eps: float = 1e-1  # added to the root; the squares start at 0, so it plays the part of the paper's v_min

@@ -24,7 +24,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float = 0.9  # memory of the momentum
     theta: float = 0.999  # memory of the squares
     eps: float = 1e-3  # added to the root

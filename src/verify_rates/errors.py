@@ -82,5 +82,5 @@ def whole(value: Any, name: str, least: int = 1) -> int:
     3
     """
     if isinstance(value, bool) or not isinstance(value, numbers.Integral) or value < least:
-        raise UsageError(f"{name} must be a whole number of at least {least}, not {value!r}.")
+        raise UsageError(f"{name} must be an integer of at least {least}, not {value!r}.")
     return int(value)

@@ -142,7 +142,7 @@ def test_a_grid_may_count_rounds(length):
 
 
 def test_rounds_without_their_length_are_refused():
-    with pytest.raises(vr.UsageError, match="gives R and K as whole numbers"):
+    with pytest.raises(vr.UsageError, match="gives R and K as integers"):
         claim(local("lr", "K"), "F0/R", letters={"R": "N/K"}, grid=vr.product(R=2))
 
 

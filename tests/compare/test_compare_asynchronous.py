@@ -417,8 +417,8 @@ def test_the_command_takes_a_time_for_each_worker():
     [
         ("fedavg(buffer=2)", {}, "has no buffer"),
         ("fedbuff(buffer=5)", {}, "at most 4 updates"),
-        ("fedbuff(buffer=0)", {}, "buffer must be a whole number"),
-        ("fedbuff(buffer=1.5)", {}, "buffer must be a whole number"),
+        ("fedbuff(buffer=0)", {}, "buffer must be an integer"),
+        ("fedbuff(buffer=1.5)", {}, "buffer must be an integer"),
         ("fedbuff", {"compute": [1, 2]}, "2 times for 4 workers"),
         ("fedbuff", {"compute": []}, "at least one time"),
         ("fedbuff", {"compute": [1, 1, 1, 0]}, "above 0"),

@@ -168,7 +168,7 @@ def test_two_processes_give_the_same_answer(tmp_path, monkeypatch):
         ("gd --accumulate 1.5 --problem hard", "integers from 1"),
         ("gd --schedule cosine --problem hard", "linear"),
         ("'slowmo(beta=[])'", "a list of numbers"),
-        ("'local_sgd(H=[2, 2.5])'", "whole number"),
+        ("'local_sgd(H=[2, 2.5])'", "integer"),
         ("'slowmo(H=[1,2,3,4,5], beta=[1,2,3,4], alpha=[1,2,3,4])'", "at most 64"),
         ("gd --budget 10 --target 0.1", "give one of them"),
         ("gd --loss 100 --problem hard", "below that at the start"),

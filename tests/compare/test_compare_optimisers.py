@@ -139,7 +139,7 @@ def test_ab_training_is_not_tuned_into_plain_sgd():
 @pytest.mark.exhaustive
 def test_a_drift_at_every_step_size_is_not_predicted_as_a_long_time():
     study, text = study_of("aet_sgd(H=1, tau=0)", problem="hard(d=16, mu=0.5)", target=0.1)
-    assert math.isnan(study.points[0].predicted) and "drift apart at every step size" in text
+    assert math.isnan(study.points[0].predicted) and "drift apart at every learning rate" in text
 
 
 @pytest.mark.exhaustive

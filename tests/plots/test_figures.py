@@ -379,7 +379,7 @@ def test_a_method_of_ones_own_is_compared_with_others(tmp_path, monkeypatch):
         (("--method", "local_sgd(h=8)"), "h"),
         (("--method", "gd(gamma=-1)"), "must be positive"),
         (("--method", "gd", "--target", "2"), "share of the starting gap"),
-        (("--method", "local_sgd(H=2|2.5)"), "whole"),
+        (("--method", "local_sgd(H=2|2.5)"), "integer"),
         (("--method", "gd", "--only", "time-per-step"), "in the figure 'methods'"),
         (("--method", "gd") * 9, "at most 8"),
     ],

@@ -619,7 +619,7 @@ def test_real_files_load_with_their_constants(name, shape, binary):
         ("quadratic", {"L": 0.0}, "L must be more than 0"),
         ("quadratic", {"mu": -0.1}, "mu must be at least 0"),
         ("quadratic", {"n": 0}, "n must be at least 1"),
-        ("quadratic", {"n": 2.5}, "n must be a whole number"),
+        ("quadratic", {"n": 2.5}, "n must be an integer"),
         ("quadratic", {"d": 1}, "one eigenvalue"),
         ("quadratic", {"n": 1, "zeta2_star": 1.0}, "no heterogeneity"),
         ("quadratic", {"common": "yes"}, "must be true or false"),

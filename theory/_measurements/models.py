@@ -112,7 +112,7 @@ def read_model(path: str | Path) -> Model:
             frozen.append(name)
             continue
         if size != int(size):
-            raise file.fault(line, f"bytes must be a whole number, not {size}.")
+            raise file.fault(line, f"bytes must be an integer, not {size}.")
         if not name or name in found:
             raise file.fault(line, f"every tensor needs a name of its own, not {name!r}.")
         found[name] = int(size)

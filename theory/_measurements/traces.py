@@ -650,4 +650,4 @@ def _parameter(make: Callable[..., Trace], key: str, text: str) -> Any:
     try:
         return kind(text) if kind else text
     except ValueError:
-        raise UsageError(f"{key} must be a {'whole number' if kind is int else 'number'}, not {text!r}.") from None
+        raise UsageError(f"{key} must be {'an integer' if kind is int else 'a number'}, not {text!r}.") from None

@@ -30,7 +30,7 @@ class NamedSequence(sp.Function):
 
 def _count(value: Any, name: str) -> int:
     if value != int(value) or not 0 <= value <= MAX_COUNT:
-        raise UsageError(f"{name} takes a whole number from 0 to {MAX_COUNT}, not {mpmath.nstr(value, 6)}.")
+        raise UsageError(f"{name} takes an integer from 0 to {MAX_COUNT}, not {mpmath.nstr(value, 6)}.")
     return int(value)
 
 
@@ -130,7 +130,7 @@ class twos(NamedSequence):
     def compute(k):
         count = _count(k, "twos")
         if count == 0:
-            raise UsageError("twos takes a whole number from 1, not 0: 2 divides 0 for ever.")
+            raise UsageError("twos takes an integer from 1, not 0: 2 divides 0 for ever.")
         return mpmath.mpf((count & -count).bit_length() - 1)
 
 

@@ -225,7 +225,7 @@ def point_in_our_letters(point: Mapping[str, object], own: OwnLetters) -> dict[s
     rounds, length = point[name], int(defined) if defined.isdecimal() else ours.get("H")
     if "N" in ours or not (isinstance(rounds, Integral) and isinstance(length, Integral)):
         H = renamings(own).get("H", "H")
-        raise UsageError(f"a point that counts rounds gives {name} and {H} as whole numbers, and not the steps too.")
+        raise UsageError(f"a point that counts rounds gives {name} and {H} as integers, and not the steps too.")
     return ours | {"N": int(rounds) * int(length)}
 
 

@@ -234,7 +234,7 @@ def _call(node: ast.Call, text: str, depth: int) -> sp.Expr:
         raise UsageError(f"{name} in {_short(text)} takes {wanted or 'one or more'} argument(s), not {len(node.args)}.")
     args = [_convert(a, text, depth) for a in node.args]
     if name == "Rational" and not (args[0].is_Integer and args[1].is_Integer and args[1] != 0):
-        raise UsageError(f"Rational in {_short(text)} takes two whole numbers, the second not 0.")
+        raise UsageError(f"Rational in {_short(text)} takes two integers, the second not 0.")
     if len(args) > MAX_TERMS:
         raise UsageError(f"{name} in {_short(text)} has {len(args)} arguments; at most {MAX_TERMS} are allowed.")
     return _power(sp.E, args[0], text) if name == "exp" else FUNCTIONS[name](*args)

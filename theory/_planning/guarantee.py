@@ -35,11 +35,11 @@ STEEP = 0.5  # with a smaller factor of a round, the first share is seldom met a
 FIRST_FACTOR = 0.25  # of a round; the class seldom keeps up with faster quadratics, so the search goes there by squares
 LEAST_FACTOR = 1e-4  # of a round; a smaller one saves nothing
 NOT_FOUND = "no Lyapunov function was found, which does not show divergence"
-HIGH_FLOOR = "at the step sizes that were tried, the floor of the bound is above the target"
+HIGH_FLOOR = "at the learning rates that were tried, the floor of the bound is above the target"
 FAR_BEHIND = "its bound promised to be far above the best one, so the search gave up"
 STREAMED = "its parts are sets of coordinates, which a class of functions does not describe"
 IN_FLIGHT = "a round with a message in flight is solved as a whole, which takes minutes above {} steps"
-UNSTABLE = "on a quadratic of the class, no step size reaches the target"
+UNSTABLE = "on a quadratic of the class, no learning rate reaches the target"
 
 
 class Guarantee(NamedTuple):

@@ -56,7 +56,7 @@ def limits(
     while is_unproved(gamma):
         if gamma <= low:
             raise UsageError(
-                f"{method.name} has no proved contraction at the step sizes tried, down to {low:g} "
+                f"{method.name} has no proved contraction at the learning rates tried, down to {low:g} "
                 f"({proofs[gamma].headline}); give another range or setting."
             )
         failed, gamma = gamma, max(_short(gamma / STRIDE), low)

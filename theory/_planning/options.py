@@ -167,7 +167,7 @@ class Option:
 
     @property
     def _batches(self) -> str:
-        return f", B = {self.B} batches a gradient" if self.B > 1 else ""
+        return f", gradient accumulation B = {self.B}" if self.B > 1 else ""
 
     @property
     def _plain_name(self) -> str:
@@ -461,9 +461,9 @@ class Decision(Told):
             against_gd = f"; that of gd is {float(f'{gd / answer.guarantee:.3g}'):g} times as long" if gd else ""
             yield f"  Its guaranteed time is {'the best one' if answer == safest else ratio}{against_gd}."
         if answer.method == "gd":
-            yield "  This is plain SGD: local steps, compression and overlap do not pay here."
+            yield "  This is plain SGD: local steps, compression and overlap do not help here."
         elif answer.H == 1 and any(o.H > 1 for o in self.options if o.method == answer.method):
-            yield "  Local steps do not pay here: the best H is 1."
+            yield "  Local steps do not help here: the best H is 1."
         yield from self._warning("it", "the harder problem below", Option._advice)
         yield from self._on_neural_networks()
 

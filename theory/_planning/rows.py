@@ -188,7 +188,7 @@ def joining(spec: str | Method, lengths: Sequence[int]) -> Iterator[Row]:
     """
     method, settings = _read(spec) if isinstance(spec, str) else (spec, {})
     if "gamma" not in method.hyper._fields or "gamma" in settings:
-        raise UsageError(f"a plan tunes the step size gamma, so {method.name} must have one and leave it open.")
+        raise UsageError(f"a plan tunes the learning rate gamma, so {method.name} must have one and leave it open.")
     shown = {name: value for name, value in method.hyper._field_defaults.items() if name in ("alpha", "beta", "tau")}
     name = _prefix(method) + (spec.strip() if isinstance(spec, str) else method.name)
     first = Row(name, method).having(**(shown | settings))

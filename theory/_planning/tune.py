@@ -60,7 +60,7 @@ MINIMISED = {
 HEADLINE_WIDTH = 100  # characters of an answer's first line
 # The default ranges.  That of gamma is in units of 1/L; a schedule of N steps may go N times as high.
 RANGES = {"gamma": (1e-4, 4.0), "beta": (0.0, 0.99), "eta": (0.0, 0.99)}
-GROWING = ("gamma", "eta")  # step sizes; while the top of their default range is best, it grows
+GROWING = ("gamma", "eta")  # learning rates; while the top of their default range is best, it grows
 WIDER, WIDENINGS = 16, 3  # by this factor, at most so often
 COARSE = 13  # points of the first look along one parameter
 XTOL = 1e-6  # accuracy of a parameter, relative to its value (gamma) or to its range
@@ -88,8 +88,8 @@ class Tuned(Told):
     by : what was minimised.
     edges : parameters that ended at an end of their range: a wider range may do better.
     evaluations : (parameters, value) in the order of the search.
-    largest : whether ``hyper`` has the largest step size with a proof, and not the best one.
-    diverging : then, the least step size at which a quadratic of the class was seen to diverge; else None.
+    largest : whether ``hyper`` has the largest learning rate with a proof, and not the best one.
+    diverging : then, the least learning rate at which a quadratic of the class was seen to diverge; else None.
     """
 
     method: str
@@ -123,7 +123,7 @@ class Tuned(Told):
             yield UNCHECKED
 
     def _limits(self) -> Iterator[str]:
-        yield f"{self.method}: the largest step size with a proof is gamma = {self.hyper['gamma']:g}"
+        yield f"{self.method}: the largest learning rate with a proof is gamma = {self.hyper['gamma']:g}"
         if self.diverging is None:
             yield f"no quadratic was seen to diverge, up to gamma = {self.over['gamma'][1]:g}"
         else:
@@ -132,7 +132,7 @@ class Tuned(Told):
             yield f"with {self._parameters(name for name in self.hyper if name != 'gamma')}"
         if self.edges:
             yield "it is the end of the range searched, so a larger one may have a proof too"
-        yield "both come from bisection; the step sizes below them were not all tried"
+        yield "both come from bisection; the learning rates below them were not all tried"
 
     def _parameters(self, names: Iterable[str]) -> str:
         values = {name: self.hyper[name] for name in names}
@@ -235,13 +235,13 @@ def tune(
         and isinstance(problem.get("functions", ""), str)
     ):
         raise UsageError(
-            f"no step size of {method.name} contracts if mu is 0; give mu, or give steps to tune by the worst case."
+            f"no learning rate of {method.name} contracts if mu is 0; give mu, or give steps to tune by the worst case."
         )
     if by == "contraction" and problem.get("zeta2_star"):
         raise UsageError("a neighbourhood cannot be tuned; give steps to tune by the worst case with this zeta2_star.")
     if largest:
         if by != "contraction" or list(ranges) != ["gamma"]:
-            raise UsageError("the largest step size is that of a contraction; vary gamma alone, and give no steps.")
+            raise UsageError("the largest learning rate is that of a contraction; vary gamma alone, and give no steps.")
         low, high = ranges["gamma"]
         searched = (low, high if over["gamma"] else high * WIDER**WIDENINGS)
         border = limits(method, fixed, problem, searched, 1 / L, progress or doing)
@@ -324,7 +324,7 @@ def _ranges(method: Method, given: dict[str, Any], L: float, steps: int = 1) -> 
         if name not in method.hyper._fields:
             raise nearest(name, method.hyper._fields, f"hyper-parameter of {method.name}")
         if hints[name] is int:
-            raise UsageError(f"{name} of {method.name} is a whole number; tune the others for each value of it.")
+            raise UsageError(f"{name} of {method.name} is an integer; tune the others for each value of it.")
         if ends is None and name not in RANGES:
             raise UsageError(f"give a range for {name}, as over={{'{name}': 'LOW:HIGH'}}.")
         usual = RANGES | {"gamma": (RANGES["gamma"][0] / L, RANGES["gamma"][1] * steps / L)}

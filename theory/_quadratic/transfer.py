@@ -413,7 +413,7 @@ def _hypers(read: Method, given: dict[str, Any]) -> Any:
     parsed = {k: parse(v) if isinstance(v, str) else v for k, v in given.items()}
     for name, value in parsed.items():
         if name in hints and hints[name] is int and isinstance(value, sp.Basic) and not value.is_number:
-            raise UsageError(f"{name} of {read.name} must be a whole number in the quadratic reading, not {value}.")
+            raise UsageError(f"{name} of {read.name} must be an integer in the quadratic reading, not {value}.")
     symbolic = {k: v for k, v in parsed.items() if isinstance(v, sp.Basic) and not v.is_number}
     for name in read.hyper._fields:
         if name not in given and name not in read.hyper._field_defaults and hints[name] is not int:

@@ -216,7 +216,7 @@ def taken_by(found: Algorithm) -> set[str]:
 
 def workers_of(n: object) -> int:
     if isinstance(n, bool) or not isinstance(n, (int, np.integer)) or n < 2:
-        raise UsageError(f"a collective needs a whole number n of at least 2 workers, not {n!r}.")
+        raise UsageError(f"a collective needs an integer n of at least 2 workers, not {n!r}.")
     return int(n)
 
 

@@ -240,7 +240,7 @@ def chain_of(question: Question) -> Chain:
 
 def _check_length(steps: object) -> None:
     if isinstance(steps, bool) or not isinstance(steps, int) or not 2 <= steps <= MAX_STEPS_READ:
-        raise UsageError(f"steps of a chain must be a whole number from 2 to {MAX_STEPS_READ}, not {steps!r}.")
+        raise UsageError(f"steps of a chain must be an integer from 2 to {MAX_STEPS_READ}, not {steps!r}.")
 
 
 def potential_of(question: Question) -> Potential:

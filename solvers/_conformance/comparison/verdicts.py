@@ -129,7 +129,7 @@ def _hidden_by(comparison: Comparison) -> str:
         return "Its effect is below the tolerance."
     if comparison.roundoff > DOUBLE:
         return f"Rounding in {format_of(comparison.roundoff)} hides it; let the code follow the format of its start."
-    return "Its effect is too small in these runs; compare at larger step sizes, or with more steps or workers."
+    return "Its effect is too small in these runs; compare at larger learning rates, or with more steps or workers."
 
 
 def _conditions(bench: Bench, comparisons: Sequence[Comparison]) -> Iterator[str]:

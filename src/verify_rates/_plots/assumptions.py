@@ -1,4 +1,4 @@
-"""The constants that were measured along a run, and its step size beside the theorem's limit."""
+"""The constants that were measured along a run, and its learning rate beside the theorem's limit."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ if TYPE_CHECKING:
     from verify_rates._guarantees.measured_constants import MeasuredAssumptions
 
 PANELS = {  # with the columns that each shows, and their labels
-    "step size": {"gamma": "the run's", "limit": "theorem's limit"},
+    "learning rate": {"gamma": "the run's", "limit": "theorem's limit"},
     "curvature": {"L": "$L$"},
-    "variances": {"sigma2": r"noise $\sigma^2$", "zeta2": r"workers $\zeta^2$"},
+    "variances": {"sigma2": r"noise $\sigma^2$", "zeta2": r"heterogeneity $\zeta^2$"},
     "compressor": {"delta": r"$\delta$", "omega": r"$\omega$"},
 }
 WIDE_RANGE = 30  # an axis is logarithmic if its values differ by more than this factor

@@ -201,7 +201,7 @@ def data_methods(
         notes.append("The picture smooths random runs over short stretches of each axis; the data have every point.")
     if not overshoot:
         parameters["overshoot"] = False
-        notes.append("Step sizes at which the gap rises above its start are rejected.")
+        notes.append("Learning rates at which the gap rises above its start are rejected.")
     if len(shown) < rounds:
         notes.append(f"The curves show {len(shown)} of the {rounds} rounds, so they may hide short spikes.")
     for winner in winners:
@@ -452,7 +452,7 @@ def _setting(task: Task, rounds: int, network: Mapping[str, float], bits: str) -
         f"They begin after round 1, and end early below {SHOWN:g} of the starting {error}.",
         f"The target is {task.target:g} of the starting {error}. Each method is tuned for the fewest seconds to it,",
         f"  or else for the least {error} after {rounds} rounds.",
-        "Its step size fits this problem only, and may be far above one with a guarantee.",
+        "Its learning rate fits this problem only, and may be far above one with a guarantee.",
     ]
 
 
@@ -487,7 +487,7 @@ def _choice(tuned: _Tuned, bits: str) -> Iterator[str]:
     hyper = subject.entry.method.hypers(gamma=1.0, **tuned.hyper)._asdict()
     details = [f"{name}={value:g}" for name, value in hyper.items() if name != "gamma"]
     if batches_of(tuned.choice) > 1:
-        details.append(f"B={batches_of(tuned.choice)} batches a gradient")
+        details.append(f"gradient accumulation B={batches_of(tuned.choice)}")
     if tuned.tuned:
         details.append(f"with the best {' and '.join(tuned.tuned)}")
     if compressor := subject.runner.compressor(subject.task, tuned.choice):
@@ -501,7 +501,7 @@ def _choice(tuned: _Tuned, bits: str) -> Iterator[str]:
         f"A round sends {with_prefix(costs.bits, 'bit')} and takes {costs.seconds:.4g} s."
     )
     if (peak := _peak(tuned.gaps.mean(axis=0))) > OVERSHOOT:
-        advice = "" if "gamma" in tuned.entry else " overshoot=False rejects such step sizes."
+        advice = "" if "gamma" in tuned.entry else " overshoot=False rejects such learning rates."
         yield f"  warning: the {MEASURES[subject.task.error].description} rises to {peak:.3g} times its start.{advice}"
     yield from (f"  {remark}." for remark in describe_runs(subject, [tuned.choice]))
     if subject.entry.tosses_coins:

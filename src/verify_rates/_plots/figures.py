@@ -221,7 +221,7 @@ def fig_time_to_accuracy(frame: Frame, settings: Mapping[str, object]) -> Figure
             linestyle="",
         )
         axes.plot(*at, marker="*", markersize=9, color="white", markeredgecolor=BLACK, markeredgewidth=0.6)
-        axes.set(xscale="log", xlabel=r"contraction $\delta=k/d$ of top-$k$", ylabel=r"staleness $\tau$ (steps)")
+        axes.set(xscale="log", xlabel=r"compression ratio $\delta=k/d$", ylabel=r"staleness $\tau$ (steps)")
         if len(set(np.diff(tau))) > 1:  # long delays are ever sparser
             axes.set_yscale("symlog", linthresh=1, linscale=0.3)
             axes.yaxis.set_major_formatter("{x:g}")
@@ -272,7 +272,7 @@ def fig_methods(frame: Frame, settings: Mapping[str, object]) -> Figure:
     """Function gap against communication rounds, bits sent by a worker, and seconds."""
     c, p = frame.columns, frame.parameters
     bits = f"bits {DIRECTIONS[p.get('bits', 'up')]} by a worker"
-    axes_of = (("rounds", "communication rounds"), ("bits", bits), ("seconds", "time (s)"))
+    axes_of = (("rounds", "communication rounds"), ("bits", bits), ("seconds", "simulated time (s)"))
     with context(settings):
         figure = Figure(layout="constrained")
         for axes, (axis, label) in zip(_panels(figure, 3), axes_of, strict=True):

@@ -85,7 +85,7 @@ FIGURES = {
         True,
         0.42,
         1e-4,
-        "Error of every method. Unless a step size was given, a method is tuned for the fewest seconds to the target "
+        "Error of every method. Unless gamma was given, a method is tuned for the fewest seconds to the target "
         "(grey line). Bits: those of one worker, indices included. Time: the exact time line. "
         "Random runs: mean and range of the seeds, smoothed.",
     ),

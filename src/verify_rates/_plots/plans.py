@@ -33,7 +33,7 @@ def plan_figure(plan: Choices, path: str | Path | None = None) -> Figure:
     axes.plot(values, [v if v < UNREACHED else math.nan for v in least], marker=".", label="others at their best")
     axes.plot(plan.optimum.hyper[name], plan.optimum.seconds, "*", markersize=12, color="C3", label="optimum")
     title = no_formula(f"{plan.method}, {plan.claim} at {plan.target:g}")
-    axes.set(xlabel=name, ylabel="seconds to accuracy", yscale="log", title=title)
+    axes.set(xlabel=name, ylabel="time to target by the bound (s)", yscale="log", title=title)
     axes.legend()
     save(figure, path, {"method": plan.method, "claim": plan.claim, **plan.network})
     return figure

@@ -119,7 +119,7 @@ TAMPERED = {
         "lies outside of the claim",
     ),
     "run: relation": (BY_RUNS, _within(["relation"], ">="), "another relation"),
-    "run: trials": (NOISY, _within(["trials"], -3), "whole numbers"),
+    "run: trials": (NOISY, _within(["trials"], -3), "integers"),
     "worst case: bound": (BY_WORST_CASE, _within(["bound"], half), "another bound"),
     "worst case: point": (BY_WORST_CASE, _within(["point", "N"], 3), "its steps is 2, not 3"),
     "worst case: step size": (BY_WORST_CASE, _within(["instance", "statement", "hyper", "gamma"], 1.9), "its hyper is"),

@@ -682,7 +682,7 @@ BAD = [
     ({"dtype": "float16"}, "float64 or float32"),
     ({"dtype": np.float32}, "float64 only"),
     ({"hyper": {"gamma": lambda t: float("nan") if t == 4 else 0.1}}, "must be finite"),
-    ({"method": "local_sgd", "hyper": {"gamma": 0.1, "H": lambda t: [1, 1.5, 2][t % 3]}}, "whole number"),
+    ({"method": "local_sgd", "hyper": {"gamma": 0.1, "H": lambda t: [1, 1.5, 2][t % 3]}}, "integer"),
 ]
 
 

@@ -101,9 +101,9 @@ def test_compiled_code_goes_on_with_the_same_ages(method, hyper):
     ("options", "message"),
     [
         ({"delays": [TAU + 1] * ROUNDS}, "exceeds tau = 3"),
-        ({"delays": [0.5] * ROUNDS}, "whole number"),
-        ({"delays": [np.nan] * ROUNDS}, "whole number"),
-        ({"delays": [-2] * ROUNDS}, "whole number"),
+        ({"delays": [0.5] * ROUNDS}, "integer"),
+        ({"delays": [np.nan] * ROUNDS}, "integer"),
+        ({"delays": [-2] * ROUNDS}, "integer"),
         ({"delays": [0] * 3}, "ages of 3 rounds"),
         ({"delays": np.zeros((ROUNDS, 2))}, "2 columns"),
         ({"delays": [[0], [0, 1]]}, "a table by round and worker"),

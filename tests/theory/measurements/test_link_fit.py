@@ -607,7 +607,7 @@ def test_models_load_as_they_are(name):
         ("a,4\na,8\n", "line 3: every tensor needs a name of its own"),
         (",4\n", "line 2: every tensor needs a name"),
         ("a,0\n", "line 2: bytes must be finite and positive"),
-        ("a,4.5\n", "line 2: bytes must be a whole number"),
+        ("a,4.5\n", "line 2: bytes must be an integer"),
         ("a\n", "line 2: bytes must be a number"),
         ("", "needs a header"),
     ],

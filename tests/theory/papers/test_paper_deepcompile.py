@@ -65,7 +65,7 @@ def test_prefetch_shortens_a_program():
             lambda: dc.prefetch([Op("gather", ("a",))] * 2, {"a": 1}, dc.gather_seconds, 9),
             "'a' is gathered more than once",
         ),
-        (lambda: dc.saving(0), "accumulate must be a whole number"),
+        (lambda: dc.saving(0), "accumulate must be an integer"),
     ],
 )
 def test_bad_input_is_one_sentence(call, words):

@@ -65,7 +65,7 @@ def test_the_optimum_beats_every_configuration_and_falls_with_both_methods():
     ("call", "words"),
     [
         (lambda: lp.forward_seconds(6, 4, 2, 1, True), "n_l must divide d_l = 6"),
-        (lambda: lp.forward_seconds(4, 2, 0, 1, True), "n_mu must be a whole number"),
+        (lambda: lp.forward_seconds(4, 2, 0, 1, True), "n_mu must be an integer"),
         (lambda: lp.hidden_tokens(1.0, 0.0), "bw must be positive"),
         (
             lambda: lp.best_configuration(7, 3, 5, start=0, sequence=1, reduce=0, modular=True, layered=True),

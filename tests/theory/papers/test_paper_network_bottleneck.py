@@ -72,7 +72,7 @@ def test_special_cases():
         ({"events": []}, "at least one"),
         ({"events": [(-1, 2)]}, "a wait must be"),
         ({"events": [(1, float("nan"))]}, "a size must be"),
-        ({"n": 0}, "n must be a whole number"),
+        ({"n": 0}, "n must be an integer"),
         ({"bw": 0}, "bw must be positive"),
         ({"compression": 0.5}, "compression must be at least 1"),
     ],

@@ -51,7 +51,7 @@ def test_gain_tends_to_one_as_speeds_equalise():
     [
         (lambda: poplar.sweep([], 3), "every GPU needs a curve"),
         (lambda: poplar.sweep([[1, float("inf")]], 3), "a time must be positive and finite"),
-        (lambda: poplar.sweep([[1]], 0), "gbs must be a whole number"),
+        (lambda: poplar.sweep([[1]], 0), "gbs must be an integer"),
         (lambda: poplar.equal_finish([1], [1, 2], 3), "same length"),
         (lambda: poplar.proportional([0], 3), "a speed must be positive"),
         (lambda: poplar.memory_bytes(10, 4, 2), "ZeRO stage"),

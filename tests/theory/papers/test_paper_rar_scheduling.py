@@ -81,7 +81,7 @@ def test_a_cluster_of_twenty_servers_is_scheduled():
 @pytest.mark.parametrize(
     ("call", "words"),
     [
-        (lambda: Job(0, 1), "G must be a whole number"),
+        (lambda: Job(0, 1), "G must be an integer"),
         (lambda: Job(1, 1, compute=float("nan")), "compute must be positive and finite"),
         (lambda: Cluster(()), "at least one server"),
         (lambda: Cluster((2,), xi1=2), r"xi1 must be in \(0, 1\]"),

@@ -56,7 +56,7 @@ def test_few_key_heads_make_tokenring_lose():
 @pytest.mark.parametrize(
     ("call", "words"),
     [
-        (lambda: tr.sizes(0, 4, 4, 8, 1.0), "n must be a whole number"),
+        (lambda: tr.sizes(0, 4, 4, 8, 1.0), "n must be an integer"),
         (lambda: tr.sizes(2, 4, 3, 8, 1.0), "multiple of h_kv"),
         (lambda: tr.sizes(2, 4, 4, 8, 0.0), "F must be positive"),
         (lambda: tr.tokenring_seconds(2, tr.sizes(2, 4, 4, 8, Fraction(1)), 1), "at least 3"),

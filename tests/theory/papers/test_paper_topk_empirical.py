@@ -49,7 +49,7 @@ def test_break_even_on_both_sides_of_its_condition():
     ("call", "words"),
     [
         (lambda: topk.iteration_seconds(5, 6, 2, 1.0), "k must be at most d = 5"),
-        (lambda: topk.iteration_seconds(5, 2, 0, 1.0), "n must be a whole number"),
+        (lambda: topk.iteration_seconds(5, 2, 0, 1.0), "n must be an integer"),
         (lambda: topk.iteration_seconds(5, 2, 2, 0.0), "bw must be positive"),
         (lambda: topk.break_even_bw(5, 2, 2, float("nan")), "a time must be at least 0 and finite"),
     ],

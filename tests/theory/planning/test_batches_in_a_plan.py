@@ -33,7 +33,7 @@ def test_sgd_does_not_idle_on_a_slow_link():
     fixed = [planned(accumulate=B).answer.guarantee for B in (1, 16, 32, 64, 128, 256)]
     assert tuned.safest.guarantee == min(fixed) < fixed[0] / 10
     assert "This is plain SGD" in tuned.details()
-    assert f"B = {tuned.answer.B} batches" in tuned.details().split("\n\n")[1].splitlines()[0]
+    assert f"accumulation B = {tuned.answer.B}" in tuned.details().split("\n\n")[1].splitlines()[0]
 
 
 @pytest.mark.exhaustive

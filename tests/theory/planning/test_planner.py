@@ -180,7 +180,7 @@ def test_other_methods_and_claims(method, sigma2):
 BAD = {
     "target": ({"target": 0}, "positive number"),
     "nan": ({"target": math.nan}, "positive number"),
-    "d": ({"d": 0}, "whole number"),
+    "d": ({"d": 0}, "integer"),
     "claim": ({"claim": "deco.55"}, "did you mean"),
     "claim of another": ({"claim": "rates.1"}, "is about gd"),
     "letters": ({"letters": {"L": 1}}, "needs"),

@@ -195,7 +195,7 @@ def test_the_end_of_a_range_is_said():
         ({"over": {"gamma": (0.1, math.nan)}}, "low < high"),
         ({"by": "contractoin"}, "did you mean"),
         ({"hyper": {"gamma": 1.0}}, "both"),
-        ({"method": "local_sgd", "over": ("H",)}, "whole"),
+        ({"method": "local_sgd", "over": ("H",)}, "integer"),
         ({"method": "nesterov"}, "beta"),
         ({"by": "quadratic", "n": 3}, "alone"),
         ({"by": "quadratic", "mu": 0.0}, "0 < mu"),

@@ -301,7 +301,7 @@ def test_a_problem_without_a_model_is_refused(value, gradient, d, reason):
         ("ef_sgd", {}, {"compressor": "hard_threshold:0.1"}, "do not scale"),
         ("loscar", {"H": 2}, {"compressor": "topk:2"}, "the same in every step"),
         ("gossip_sgd", {}, {"topology": "directed_ring"}, "directed graph"),
-        ("choco_gossip", {}, {}, "no step size"),
+        ("choco_gossip", {}, {}, "no learning rate"),
     ],
 )
 def test_a_step_without_a_prediction_is_refused(name, hyper, options, reason):

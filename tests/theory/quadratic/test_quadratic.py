@@ -334,7 +334,7 @@ def alternating(s, w, h, t):
         (lambda: quadratic("gd", gamma=math.nan), UsageError, "finite"),
         (lambda: quadratic("gd", gamma="1/LL"), UsageError, "unknown name"),
         (lambda: quadratic("gd", gamm=gamma), UsageError, "gamma"),
-        (lambda: quadratic("local_sgd", H="N"), UsageError, "whole number"),
+        (lambda: quadratic("local_sgd", H="N"), UsageError, "integer"),
         (lambda: quadratic("dd_ef_sgd", tau=-1), UsageError, "at least 0"),
         (lambda: quadratic("gd", compressor="top_k"), Unsupported, "linear"),
         (lambda: quadratic("gd", compressor=1.5), UsageError, r"\(0, 1\]"),

@@ -504,7 +504,7 @@ def test_a_critical_path_is_tight():
 BAD = [
     ({"kind": "rnig"}, "did you mean 'ring'"),
     ({"n": 1}, "at least 2"),
-    ({"n": True}, "whole number"),
+    ({"n": True}, "integer"),
     ({"n": None}, "needs n"),
     ({"size": "1Mb"}, "ambiguous"),
     ({"size": [1, 2]}, "must hold n = 4"),

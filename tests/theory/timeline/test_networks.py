@@ -352,7 +352,7 @@ def test_traces_by_a_text(tmp_path):
         ("markov(levels=1Mbit/s|2Mbit/s)", "markov needs stay, length"),
         ("markov(level=1)", "did you mean 'levels'"),
         ("markov(5)", "not of the form key=value"),
-        ("markov(levels=1|2, stay=5s, length=many)", "length must be a whole number"),
+        ("markov(levels=1|2, stay=5s, length=many)", "length must be an integer"),
         ("markov(levels=1mb/s|2, stay=5s, length=5)", "ambiguous"),
         ("measured_like(none.csv, length=5s)", "cannot read the trace"),
         ("periodic(high=2, low=1, period=4s, share=x)", "share must be a number"),

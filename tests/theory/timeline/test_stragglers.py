@@ -145,7 +145,7 @@ def test_distributions_have_the_mean_they_say(spec, mean):
         ({"compute": []}, "at least one compute time"),
         ({"compute": [1.0, -1.0]}, "at least 0"),
         ({"n": None}, "needs their number n"),
-        ({"n": 0}, "n must be a whole number"),
+        ({"n": 0}, "n must be an integer"),
         ({"compute": [[1.0], [2.0]]}, "says 2 workers, but n = 3"),
         ({"steps": 1}, "steps must be"),
         ({"seeds": 1}, "seeds must be"),

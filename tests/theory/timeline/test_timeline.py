@@ -696,7 +696,7 @@ def test_bad_units(read, text, message):
         ({"compressor": "topk:3", "size": 10}, "multiple of 4 bytes"),
         ({"compressor": "tpk:3"}, "did you mean 'topk'"),
         ({"link": "fif"}, "did you mean 'fifo'"),
-        ({"steps": 0}, "steps must be a whole number"),
+        ({"steps": 0}, "steps must be an integer"),
         ({"hyper": {"tua": 3}}, "did you mean 'tau'"),
         ({"hyper": {"tau": -1}}, "at least 0"),
         ({"hyper": {"tau": 10**6}}, "at most 4096"),
@@ -820,8 +820,8 @@ def test_ignored_compression_is_seen(monkeypatch):
 @pytest.mark.parametrize(
     ("given", "message"),
     [
-        ({"d": 0}, "d must be a whole number"),
-        ({"n": 1.5}, "n must be a whole number"),
+        ({"d": 0}, "d must be an integer"),
+        ({"n": 1.5}, "n must be an integer"),
         ({"dtype_bits": 0}, "dtype_bits must be"),
         ({"compressor": "topk:11"}, "at most the dimension d = 10"),
         ({"method": "ef_sdg"}, "did you mean 'ef_sgd'"),

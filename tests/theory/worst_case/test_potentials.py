@@ -163,7 +163,7 @@ def test_divergence_is_bounded_by_what_it_is():
     ("change", "sentence"),
     [
         ({"steps": 1}, "from 2"),
-        ({"steps": 2.5}, "whole"),
+        ({"steps": 2.5}, "integer"),
         ({"take": "best"}, "take"),
         ({"zeta2_star": 1.0}, "zeta2_star"),
         ({"initial_value": 0}, "positive"),

@@ -114,8 +114,8 @@ ONE_MESSAGE = "its lemma needs one message in every round"
 NEEDS_MU = "mu must be positive, since each local step has to contract"
 FEATURES = (
     Feature(
-        "groups of unlike workers",
-        dict.fromkeys(RateKind, "its proof needs workers that are alike"),
+        "groups of different workers",
+        dict.fromkeys(RateKind, "its proof needs workers of one kind"),
         lambda question, _: question.setting.groups,
     ),
     Feature(

@@ -72,7 +72,7 @@ def two_paths(question: Question) -> list[Path]:
 def summed_question(question: Question, H: int) -> Question:
     """A round of H steps counts as one."""
     if H % 1:
-        raise RateKind.EVERY_H.refusal(f"H = {float(H):g}", "its lemma needs a whole number")
+        raise RateKind.EVERY_H.refusal(f"H = {float(H):g}", "its lemma needs an integer")
     H = int(H)
     return replace(question, hyper=question.hyper._replace(H=H), steps=1).assuming(summed=1 - ONE / H)
 

@@ -134,7 +134,7 @@ def _require_short_rounds(question: Question, schedules: Schedules) -> None:
     if max(question.steps, getattr(question.hyper, "tau", 0)) > MAX_STEPS:
         raise RateKind.SCHEDULE.refusal(f"more than {MAX_STEPS} steps a round, or a longer delay")
     if any(name == "tau" or get_type_hints(question.method.hyper)[name] is int for name in schedules):
-        raise RateKind.SCHEDULE.refusal("a schedule of a whole number")
+        raise RateKind.SCHEDULE.refusal("a schedule of an integer")
 
 
 def scheduled_round(question: Question, schedules: Schedules, shift: Fraction | None = None) -> ScheduledRound:

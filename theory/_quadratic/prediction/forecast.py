@@ -130,7 +130,7 @@ class Forecast:
             return Prediction(math.nan, math.inf)
         if place < FIRST_SUSPECT and self._hides_a_drift(unit * 2**place):
             name = self.setup.method.name
-            raise Unsupported(f"{name} has no prediction, since its workers drift apart at every step size.")
+            raise Unsupported(f"{name} has no prediction, since its workers drift apart at every learning rate.")
         return Prediction(unit * 2**place, self._in_whole_rounds(rounds(place)))
 
     def _hides_a_drift(self, gamma: float) -> bool:
@@ -233,7 +233,7 @@ def _best_place_near(rounds: Callable[[float], float], guess: float) -> float:
 
 def _hyper_of(method: Method, given: Mapping[str, object], gamma: float) -> Hyper:
     if "gamma" not in method.hyper._fields:
-        raise Unsupported(f"{method.name} has no prediction, since it has no step size gamma.")
+        raise Unsupported(f"{method.name} has no prediction, since it has no learning rate gamma.")
     if method.kinds.get("x") is None or method.kinds["x"].is_queue:
         raise method.lacks("x")
     hyper = method.hypers(**{**given, "gamma": gamma})

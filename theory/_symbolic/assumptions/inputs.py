@@ -78,7 +78,7 @@ def exact_hypers(method: Method, hyper: Mapping[str, object]) -> Hyper:
         )
     if has_queue and "tau" in checked._fields:  # whole, whatever its annotation
         if checked.tau != delay_of(checked):
-            raise UsageError(f"the delay tau must be a whole number, not {checked.tau}.")
+            raise UsageError(f"the delay tau must be an integer, not {checked.tau}.")
         checked = checked._replace(tau=delay_of(checked))
     values = [_with_fractions(value, hyper.get(name, value)) for name, value in checked._asdict().items()]
     return checked._make(map(typed, values))
@@ -108,7 +108,7 @@ def check_schedules(method: Method, hyper: Mapping[str, object], steps: int) -> 
 def whole(value: object, name: str, least: int) -> int:
     """A whole number of at least ``least``."""
     if is_truth(value) or exact(value).denominator != 1 or exact(value) < least:
-        raise UsageError(f"{name} must be a whole number of at least {least}, not {value!r}.")
+        raise UsageError(f"{name} must be an integer of at least {least}, not {value!r}.")
     return int(exact(value))
 
 

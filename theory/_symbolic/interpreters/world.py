@@ -155,7 +155,7 @@ class PepWorld(Operating):
         self.needs_whole("part")
         if count != int(count) or k not in range(int(count)):
             raise UsageError(
-                f"part(w, v, k, count) needs whole numbers with 0 <= k < count, not k = {k} and count = {count}."
+                f"part(w, v, k, count) needs integers with 0 <= k < count, not k = {k} and count = {count}."
             )
         self.counts.add(int(count))
         self.parted.append(k)

@@ -110,7 +110,7 @@ def whole(claim: Claim, value: object, name: str, least: int) -> int:
         raise UsageError(f"claim {claim.id}: give {name} at every point.")
     if _is_finite(value) and value == int(value) and value >= least:
         return int(value)
-    raise UsageError(f"claim {claim.id}: {name} must be a whole number of at least {least}, not {value!r}.")
+    raise UsageError(f"claim {claim.id}: {name} must be an integer of at least {least}, not {value!r}.")
 
 
 def steps_of(claim: Claim, values: Point) -> int:

@@ -286,7 +286,7 @@ def _repeated(witness: Json, claim: Claim) -> Repeated:
 def _run(claim: Claim, witness: Json) -> Repeated:
     point, seed, trials = witness["point"], witness["seed"], witness["trials"]
     if not (isinstance(seed, int) and isinstance(trials, int) and seed >= 0 and trials >= 1):
-        raise UsageError(f"the witness of {claim.id} is damaged: seed and trials must be whole numbers.")
+        raise UsageError(f"the witness of {claim.id} is damaged: seed and trials must be integers.")
     plan, values = recipe(claim, point, seed, trials)
     check = measured(claim, "run", point, plan | {"trials": trials if plan["stochastic"] else 1}, values)
     assert check.witness is not None

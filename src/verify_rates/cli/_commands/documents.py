@@ -56,7 +56,7 @@ if TYPE_CHECKING:
 @click.option(
     "--overshoot/--no-overshoot",
     default=None,
-    help="Allow step sizes whose gap rises above its start (default: allow).",
+    help="Allow learning rates whose gap rises above its start (default: allow).",
 )
 @click.option(
     "--target", type=NUMBER, help="Tune for the fewest seconds to this share of the starting gap (default: 1e-4)."
@@ -69,7 +69,9 @@ if TYPE_CHECKING:
 )
 @click.option("--measure", help="function_gap (the default), distance or grad_norm.")
 @click.option("--seeds", type=COUNT, help="Runs of a random method (default: 8).")
-@click.option("--accumulate", metavar="B", help="Batches in a gradient, as 1 or 1,4,16 (default: each method's best).")
+@click.option(
+    "--accumulate", metavar="B", help="Gradient accumulation steps, as 1 or 1,4,16 (default: each method's best)."
+)
 @click.option("--engine", help="numba (default) or numpy.")
 @click.option(
     "--venue", default="neurips", show_default=True, help="Sets the width and the fonts: neurips, icml, iclr, jmlr, ..."
@@ -86,7 +88,7 @@ def figures(out, only, methods, venue, check, files, as_json, **setting):
     Example: figures --out figures --venue icml --method gd --method 'local_sgd(H=8)'
 
     With --method, it plots the function gap against rounds, bits and seconds.
-    It tunes each method as compare does. 'gd(gamma=0.5/L)' fixes the step size instead, and
+    It tunes each method as compare does. 'gd(gamma=0.5/L)' fixes the learning rate instead, and
     'heavy_ball(beta=[0.5, 0.9])' also tunes beta.
 
     The parameters are stored in each file's metadata.

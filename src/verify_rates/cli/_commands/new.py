@@ -36,9 +36,9 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size of the workers
+    gamma: float  # learning rate of the workers
     H: int = 2  # local steps of a round
-    alpha: float = 1.0  # step size of the server
+    alpha: float = 1.0  # learning rate of the server
 
 
 @vr.method(state=State, hyper=Hyper)

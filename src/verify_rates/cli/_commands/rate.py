@@ -92,7 +92,7 @@ def rate(
     rate gd 'gamma=2/(mu*(t + 40))' --mu 0.1 --sigma2 1 --workers 4
 
     The class decides the form: a linear rate if mu > 0, the mean gap for convex functions, and the mean squared
-    gradient for --functions smooth. Without gamma, or with --target, the step size is tuned.
+    gradient for --functions smooth. Without gamma, or with --target, the learning rate is tuned.
     Steps c/(t + a) get a bound of order 1/k without a floor.
     --formula proves a theorem for all values of the parameters, with its complexity. With --compute, --latency,
     --bandwidth and --size it also gives the seconds, at the best H, tau and delta; --target adds their value.

@@ -144,7 +144,7 @@ def NETWORK(command: Callable[..., object]) -> Callable[..., object]:
 )
 @NETWORK
 @click.option(
-    "--links", metavar="FILE[:PLACE,PLACE]", help="A worker at every place of a table of links, instead of alike links."
+    "--links", metavar="FILE[:PLACE,PLACE]", help="A worker at every place of a table of links, instead of equal links."
 )
 @click.option("--size", type=Measured("size"), required=True, help="One uncompressed vector: 400MB, model:FILE.")
 @SENT
@@ -295,7 +295,7 @@ def _time(method: str, pairs: Sequence[str], shown: _Shown, given: dict[str, Any
         has_table = any(isinstance(given[name], np.ndarray) for name in ("latency", "bandwidth"))
         if plot or spread or expected or has_table or varies(times) or given.pop("link") != "fifo":
             raise UsageError(
-                "--outage needs fixed compute times and alike fifo links, and draws with --html or --chrome only."
+                "--outage needs fixed compute times and equal fifo links, and draws with --html or --chrome only."
             )
         return _outage(method, _hyper(pairs), shown, compute=times, **given)
     if expected:
@@ -516,7 +516,7 @@ def traffic(method, pairs, d, files, as_json, **given):
 )
 @NETWORK
 @click.option(
-    "--links", metavar="FILE[:PLACE,PLACE]", help="A worker at every place of a table of links, instead of alike links."
+    "--links", metavar="FILE[:PLACE,PLACE]", help="A worker at every place of a table of links, instead of equal links."
 )
 @click.option(
     "--link", default="fifo", show_default=True, help="fifo, blocking (the latency holds a side as well), or fair."

@@ -312,7 +312,7 @@ def contraction(method, pairs, horizon, sublinear, certificate, files, as_json, 
     load_all(files)
     problem = _posed(given)
     if horizon is not None and "groups" in problem:
-        raise UsageError("--group has no meaning with --horizon: potentials are chained for workers that are alike.")
+        raise UsageError("--group has no meaning with --horizon: potentials are chained for workers of one kind.")
     if horizon is not None and (sublinear or problem.keys() & {"ahead", "objective"}):
         raise UsageError("--horizon does not go with --sublinear, --ahead or --objective; leave one out.")
     if sublinear and certificate:
@@ -374,7 +374,7 @@ def _chained(
     "--schedule", is_flag=True, help="Choose a value for each of the N steps. The search is local; N is at most 32."
 )
 @click.option(
-    "--largest", is_flag=True, help="Find the largest step size with a proof, and where a quadratic diverges."
+    "--largest", is_flag=True, help="Find the largest learning rate with a proof, and where a quadratic diverges."
 )
 @click.option(
     "--certificate", type=OUTPUT, metavar="FILE", help="Prove the best guarantee in fractions; write it here."
@@ -385,7 +385,7 @@ def _chained(
 @DETAILS
 @AS_JSON
 def tune(method, pairs, ranges, by, steps, schedule, largest, certificate, files, details, as_json, **given):
-    """Find the step size, or other parameters, with the best guarantee.
+    """Find the learning rate, or other parameters, with the best guarantee.
 
     For example: tune gd --mu 0.1, or tune gd --steps 5 for the worst case after 5 steps.
 

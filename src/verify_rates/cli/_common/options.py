@@ -24,7 +24,7 @@ class Value(click.ParamType):
         what = param.opts[0] if param else "a value"
         made = number(value, what=what) if isinstance(value, str) else value
         if self.whole and made != int(made):
-            raise UsageError(f"{what} must be a whole number, not {value!r}.")
+            raise UsageError(f"{what} must be an integer, not {value!r}.")
         if self.least is not None and made < self.least:
             raise UsageError(f"{what} must be at least {self.least:g}, not {value!r}.")
         return int(made) if self.whole else made

@@ -156,9 +156,9 @@ def late_by_a_float(s, w, h, t):
 
 @pytest.mark.slow
 def test_h_and_tau_are_whole_whatever_their_annotation():
-    with pytest.raises(vr.Unsupported, match="needs a whole number"):  # its workers average every 321 steps
+    with pytest.raises(vr.Unsupported, match="needs an integer"):  # its workers average every 321 steps
         vr.rate(rounds_of_a_float, {"gamma": 1e-3, "H": 40.125}, **ONE_WORKER)
-    with pytest.raises(vr.UsageError, match="must be a whole number"):
+    with pytest.raises(vr.UsageError, match="must be an integer"):
         vr.rate(late_by_a_float, {"gamma": 1e-3, "tau": 2.5}, **ONE_WORKER)
     as_float, as_int = (
         vr.rate(method, {"gamma": 1e-3, "tau": 100}, **ONE_WORKER) for method in (late_by_a_float, "delayed_sgd")

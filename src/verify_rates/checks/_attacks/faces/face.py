@@ -396,7 +396,7 @@ class Face:
             if name in self.schedules:
                 return lambda t: formula(self.claim.lets[name])(values | {"t": t})
             if self.hints[name] is int and values[name] % 1:
-                raise UsageError(f"{name} is no whole number")
+                raise UsageError(f"{name} is not an integer")
             return self.hints[name](values[name])
 
         require_few_turns(self.method, values)

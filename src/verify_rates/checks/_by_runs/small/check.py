@@ -137,7 +137,7 @@ def check_small(claim: Claim, where: Point, *, seed: int = 0, trials: int = 1) -
     Raises NotApplicable if they lie outside of the claim, and Unsupported if the step or the claim has no such run.
     """
     if not (isinstance(seed, int) and isinstance(trials, int) and seed >= 0 and 1 <= trials <= MOST_TRIALS):
-        raise UsageError(f"the seed is a whole number, and so are the trials, from 1 to {MOST_TRIALS}.")
+        raise UsageError(f"the seed is an integer, and so are the trials, from 1 to {MOST_TRIALS}.")
     case = case_at(claim, where)
     measured = _measured(case, seed, trials)
     if trials > 1 and not measured.drew:
