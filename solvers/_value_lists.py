@@ -6,11 +6,13 @@ import math
 import re
 from collections.abc import Callable
 
-import numpy as np
-
+from verify_rates._support.later import later
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import comma_parts
+
+with later():
+    import numpy as np
 
 MAX_COUNT = 100  # of a range, unless the caller can afford more values
 DIGITS = 12  # of a value in a range: 0.3, not 0.30000000000000004
