@@ -210,9 +210,10 @@ def _shows(rule: str, name: str) -> bool:
 
 def _without_rule(latex: Latex, values: Sequence[str]) -> str:
     """A theorem opens with the rule and its legend, which the page has already."""
-    _, rule, *blocks = latex.blocks[0].blocks
+    *setting, theorem = latex.blocks  # a theorem for all parameters has the rule and the assumptions before it
+    _, rule, *blocks = *setting, *theorem.blocks
     assert isinstance(rule, Display)
-    paragraphs = [block.markdown() for block in blocks]
+    paragraphs = [block.markdown() for block in blocks if block.markdown()]
     if paragraphs[0].startswith("Here"):
         del paragraphs[0]
     settings = f"{listed(values)}, and " if values else ""
