@@ -6,7 +6,7 @@ import math
 import re
 from collections.abc import Callable
 
-from verify_rates._support.later import later
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import comma_parts

@@ -17,13 +17,13 @@ from typing import Any
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers import method
-from verify_rates.solvers._caching.code_digests import digest as digest
 from verify_rates.solvers.method import methods
 
 with later():
     from verify_rates.problems import base
     from verify_rates.problems._sums import terms
     from verify_rates.solvers import _losses
+    from verify_rates.solvers._caching.code_digests import digest as digest
     from verify_rates.solvers.compressors import base as base_compressor
     from verify_rates.solvers.topologies import fixed_graphs as topologies
 
