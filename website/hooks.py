@@ -21,6 +21,7 @@ from mkdocs.structure.pages import Page
 
 ROOT = Path(__file__).resolve().parents[1]
 MOVED = {"README.md": "index.md", "docs/README.md": "contents.md"}  # the README is the front page
+GUIDE_BOOST = 3  # the titles of the many papers would otherwise hide the guides in a search
 LANGUAGES = {".py": "python", ".lean": "lean4", ".json": "json", ".toml": "toml", ".cff": "yaml"}
 CODE = re.compile(r"(^```.*?^```$|`[^`\n]+`)", re.MULTILINE | re.DOTALL)
 LOCAL_LINK = re.compile(r'(?<=\]\()(?![a-z]+:|#)[^)#\s]+(?=(?:#[^)\s]*)?\))|(?<=<img src=")(?![a-z]+:)[^"]+')
@@ -72,6 +73,8 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
     if uri.startswith("tutorials/"):
         name = posixpath.basename(origin)
         markdown += f"\n\n---\n\nThis page is the notebook [{name}]({name}){{ download }}, with its stored outputs.\n"
+    if uri.startswith("guides/"):
+        page.meta["search"] = {"boost": GUIDE_BOOST}
     if made_by := snapshots.read_origins().get(origin):
         markdown += f"\n\n<small>These results are a snapshot: {made_by}.</small>\n"
     return markdown

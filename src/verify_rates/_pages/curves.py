@@ -118,7 +118,7 @@ CURVES = {
     ),
     "dgc": Curve(
         "dgc.6",
-        "share of the entries that is sent",
+        "density k/d",
         "compression",
         "Both formulas (lines), and bits counted on a vector of a million entries (marks).",
         models.ratios,

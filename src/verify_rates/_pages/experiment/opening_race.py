@@ -6,7 +6,7 @@ from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import Experiment, Race
 
 RULE = """\
-The first race of a paper is chosen by one rule, which looks at no result.
+The first comparison of a paper is chosen by one rule, which looks at no result.
 
 1. If its claim needs a property that the small language model lacks, such as convexity, it gets a task with that \
 property.
@@ -14,7 +14,7 @@ property.
 baseline is a kind of Adam.
 3. All others classify digits with 128 weights.
 
-We set this rule after the first results were known. So the table also has the other races of each method."""
+We set this rule after the first results were known. So the table also has the other comparisons of each method."""
 
 
 def is_on_language(race: Race) -> bool:

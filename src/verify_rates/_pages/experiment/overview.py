@@ -14,7 +14,7 @@ from verify_rates._pages.experiment.stored_results import Stored
 from verify_rates.theory.claims import Bounded
 
 INTRODUCTION = (
-    "Each method races a baseline under the condition that its paper is about. "
+    "Each method is compared with a baseline under the condition that its paper is about. "
     "It is the paper's baseline as far as we know that, unless the page says that we chose it. "
     "The rows have different tasks and rivals, so the table ranks no papers. "
     "**A task this small predicts no training of a large model, and a missing gain refutes no paper.**"

@@ -43,7 +43,7 @@ def section(slug: str, experiment: Experiment) -> str:
     opening = f"The first task follows [one rule](../papers.md#which-task-comes-first): {prose(why_first(experiment))}."
     parts = [
         about_the_map(slug, experiment.map) if experiment.map else "",
-        "## Does it pay?",
+        "## Does it help?",
         f"**The paper's claim, in our words.** {prose(experiment.headline)} This needs {prose(experiment.needs)}.",
         *map(_answers, races),
         GAIN,
