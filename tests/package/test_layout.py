@@ -74,6 +74,15 @@ def test_no_old_path_hides_a_file():
     assert [name for name in modules() if importlib.import_module(name).__name__ != name] == []
 
 
+def test_the_source_imports_no_old_path():
+    """The type checker and the import contracts would not follow it."""
+    files = (file for folder in FOLDERS for file in (ROOT / folder).rglob("*.py"))
+    imported = {
+        name for file in files for name in re.findall(r"^ *from (verify_rates\S*)", file.read_text("utf-8"), re.M)
+    }
+    assert imported - set(modules()) == set()
+
+
 def test_a_folder_keeps_its_former_parts_as_attributes():
     assert verify_rates.theory.lyapunov.__name__ == "verify_rates.theory._lyapunov"
     assert verify_rates.plots.__name__ == "verify_rates._plots"

@@ -1,6 +1,7 @@
 """PyTorch's habits, against PyTorch's own optimisers."""
 
 import warnings
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -96,6 +97,17 @@ def test_memory_that_is_used_again_spoils_no_earlier_state():
     state, straight = opt.state_dict(), steps()
     opt.load_state_dict(state)
     assert torch.equal(steps(), straight)
+
+
+@pytest.mark.parametrize("name", ["dd_ef_sgd", "diloco", "choco_sgd"])
+def test_a_stored_checkpoint_of_format_1_goes_on(name):
+    """It names the nodes of the step's graph, so a change to the tracer or to these steps needs a migration."""
+    hyper, options, state = torch.load(Path(__file__).parents[1] / "data" / "optimizer_1.pt", weights_only=True)[name]
+    model, resumed = network(), network(1)
+    straight = train(model, vr.torch_optimizer(name, model.parameters(), hyper, **options), [0], range(12))
+    opt = vr.torch_optimizer(name, resumed.parameters(), hyper, **options)
+    opt.load_state_dict(state)
+    assert_close(train(resumed, opt, [0], range(5, 12)), straight, rtol=0, atol=1e-5)  # its batches have float32
 
 
 def test_autocast_does_not_reach_the_step():

@@ -179,11 +179,14 @@ UNSTEADY = "scaffnew marina tamuna mt_dao_sgdm het zero_one_adam_scheduled"
 HEADERS = 0.02  # their share in a message of this model
 
 
-@pytest.mark.exhaustive(in_ci=["dd_ef_sgd", "ef21", "choco_sgd", "streaming_diloco", "powersgd", "signsgd_mv"])
+@pytest.mark.exhaustive(
+    in_ci=["dd_ef_sgd", "ef21", "choco_sgd", "streaming_diloco", "powersgd", "signsgd_mv", "push_sum"]
+)
 @pytest.mark.parametrize("name", sorted(set(TRAINABLE) - set(UNSTEADY.split())))
 def test_what_is_charged_travels(name):
-    hyper, parts = question(shipped()[name], p=1, attackers=0, rank=32, group=1)
-    shape = 256, 256
+    """The reference names what costs more: groups above 2, and MT-DAO's two momenta if both go in every step."""
+    hyper, parts = question(shipped()[name], p=1, attackers=0, rank=32, group=2, K_1=2, K_2=4)
+    shape, n = (256, 256), 4 if "group" in hyper else 3
 
     def job(rank):
         warnings.filterwarnings("error", "a compressed message")
@@ -199,8 +202,8 @@ def test_what_is_charged_travels(name):
         return (sent[16] - sent[8]) / 8
 
     steady = hyper | ({"warmup": 0} if "warmup" in hyper else {})
-    charged = vr.traffic(name, steady, d=256**2, n=3, shapes=[shape], collective="direct", **parts).up_per_step / 8
-    assert np.mean(on_ranks(3, job)) == pytest.approx(charged, rel=HEADERS)
+    charged = vr.traffic(name, steady, d=256**2, n=n, shapes=[shape], collective="direct", **parts).up_per_step / 8
+    assert np.mean(on_ranks(n, job)) == pytest.approx(charged, rel=HEADERS)
 
 
 @pytest.mark.parametrize(

@@ -12,7 +12,7 @@ from verify_rates._support.threads import one_thread
 from verify_rates.problems.base import ADDITIVE
 from verify_rates.problems.families.glm import Ridge
 from verify_rates.solvers._engine.history import Setup
-from verify_rates.solvers._kinds import every_word
+from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.compressors.common import Identity, RandK
 from verify_rates.solvers.oracle import Compressor

@@ -20,6 +20,8 @@ from verify_rates._training.collectives import Direct, Messages, Stock
 from verify_rates._training.mailbox import as_bytes
 from verify_rates._training.values import Backlog, Scope, Value, arithmetic, values_in
 
+ROW_SUM_ROUNDING = 1e-12  # of a mixing matrix
+
 WeightedSum = Callable[[list[tuple[float, Tensor]]], Tensor]  # of messages
 
 
@@ -75,6 +77,8 @@ class Averages:
         """This rank's row of W v."""
         rank, others = self.direct.rank, self.direct.others
         weights = W[rank].tolist()
+        if v.scope == Scope.COMMON and np.allclose(W.sum(1), 1, rtol=0, atol=ROW_SUM_ROUNDING):
+            return self.backlog.result(torch.positive, v)
         if v.scope != Scope.OWN:
             row = v.get().new_tensor([weights if v.scope == Scope.GATHERED else [sum(weights)]])
             return Value(row @ v.get())
