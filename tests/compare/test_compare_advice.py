@@ -112,3 +112,17 @@ def test_the_printed_call_makes_an_optimiser():
 def test_a_method_that_the_optimiser_refuses_gets_no_call():
     answer = said(vr.compare("fedbuff(buffer=2)", problem=EASY, **QUICK))
     assert "has no call of vr.torch_optimizer" in answer and "model.parameters()" not in answer
+
+
+@pytest.mark.parametrize(("method", "has_16_bits"), [("gd", True), ("local_sgd(H=2)", False)])
+def test_the_call_sends_the_16_bits_that_were_priced_or_says_that_it_cannot(method, has_16_bits):
+    answer = said(vr.compare(method, problem=EASY, size="350M:bf16", **QUICK))
+    assert ("wire_dtype=torch.bfloat16" in answer) == has_16_bits != ("2 times the bytes" in answer)
+
+
+@pytest.mark.exhaustive
+def test_a_method_reaches_its_own_loss_within_the_budget():
+    """This loss is so flat that the seeds of the search need about 4,000 steps."""
+    asked = {"problem": "network(batch=8)", "budget": 256, "accumulate": 1, "workers": 8, "latency": "40ms"}
+    (point,) = vr.compare("diloco(H=10, tau=1, alpha=0.4, beta=0.7)", **asked).studies[0].points
+    assert point.tuned_steps <= 1.25 * 260

@@ -22,7 +22,10 @@ from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import COLUMNS, wrapped
 from verify_rates._training.coverage import obstacle_to_training
 from verify_rates.solvers._specs import split_spec
+from verify_rates.solvers._tracing.graph import Hyper
+from verify_rates.solvers._weight_exchange import sends_weights
 from verify_rates.solvers._worker_weights import has_weights
+from verify_rates.theory._notation import units
 
 ON_ONE_NETWORK = "Next, compare on one network, for the prices of real exchanges and a call of vr.torch_optimizer."
 
@@ -48,23 +51,30 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
         sentences.append(
             f"Here {batches} batches are all of a worker's data and have no noise, unlike in large training."
         )
-    if reason := _why_no_optimiser(experiment, choice, gamma):
+    method = experiment.entry.method
+    hyper = method.hypers(gamma=gamma, **hyper_parameters(experiment.complete(choice)))
+    if reason := _why_no_optimiser(experiment, hyper):
         sentences.append(f"{study.title} has no call of vr.torch_optimizer: {reason}.")
         call = []
     else:
+        arguments = list(_list_arguments(experiment, choice, gamma))
+        priced_bits = 8 * units.number_bytes(experiment.plan.network["size"])
+        if priced_bits == 16 and not sends_weights(method, hyper):
+            arguments.append("wire_dtype=torch.bfloat16")
+        elif priced_bits < 32:
+            sentences.append(f"The optimiser sends float32 here, {32 // priced_bits} times the bytes that were priced.")
         sentences.append(_introduce_call(experiment, choice, study.problem if names_problem else ""))
-        call = _wrap_call(list(_list_arguments(experiment, choice, gamma)))
+        call = _wrap_call(arguments)
     return [*"\n".join(wrapped(sentence, later="  ") for sentence in sentences).splitlines(), *call]
 
 
-def _why_no_optimiser(experiment: Experiment, choice: Choice, gamma: float) -> str:
+def _why_no_optimiser(experiment: Experiment, hyper: Hyper) -> str:
     """Say why the optimiser could not repeat these runs; empty if it can."""
     if experiment.entry.adapts:
         return "the optimiser cannot adapt its staleness and its compression ratio"
     if experiment.plan.sampled or has_weights(experiment.task.problem):
         return "the optimiser averages over all workers, with equal weights"
-    method = experiment.entry.method
-    return obstacle_to_training(method, method.hypers(gamma=gamma, **hyper_parameters(experiment.complete(choice))))
+    return obstacle_to_training(experiment.entry.method, hyper)
 
 
 def _introduce_call(experiment: Experiment, choice: Choice, problem: str) -> str:

@@ -23,13 +23,14 @@ from verify_rates._compare.answer.result import CLOSE, Arrived, Basis, Point, St
 from verify_rates._compare.number_formats import REDUCES_TO, format_quantity
 from verify_rates._compare.question.axes import Axis, Link
 from verify_rates._compare.question.entries import DELAY
+from verify_rates._compare.question.plan import LINEAR
 from verify_rates._compare.question.settings import BATCHES, Choice, batches_of, without_batches
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.probes import has_momentum, is_plain_sgd, name_simpler_method
 from verify_rates._compare.runs.remarks import describe_runs, explain_shortfall, warn_of_brief_runs
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.special_case import find_sgd_case
-from verify_rates._compare.runs.step_size_search import Ending, Tuned
+from verify_rates._compare.runs.step_size_search import LUCKY, Ending, Tuned
 from verify_rates._compare.runs.trace_costs import TraceCosts
 from verify_rates._compare.runs.tuner import Tuner
 from verify_rates._compare.staleness_summary import summarise_updates
@@ -160,6 +161,19 @@ class StudyBuilder:
         tuner.tune(space, self._favourites[link])
         if single_batch := self._single_batch_space(space):
             tuner.tune(single_batch, self.predictor.favourites(single_batch))
+        self._repeat_target_run(space)
+
+    def _repeat_target_run(self, space: SearchSpace) -> None:
+        """Give the method that has set the target loss that very run, if tuning has found only far slower ones.
+
+        The search has other seeds.  Where the loss is flat, they can need many times the budget to reach it.
+        """
+        run = self.experiment.task.target_run
+        if run is None or run.method != self.experiment.entry.label or self.experiment.plan.schedule != LINEAR:
+            return
+        choice, tuned = self._best_on(space)
+        if space.seconds(choice, tuned.convergence.steps) > LUCKY * space.seconds(space.mildest, run.steps):
+            self._tuners[space.link].measure_again(space.mildest, run.gamma, run.steps, length=run.steps)
 
     def _single_batch_space(self, space: SearchSpace) -> SearchSpace | None:
         """Return the space with one batch a gradient if the method is plain SGD.  It shows what more batches gain."""

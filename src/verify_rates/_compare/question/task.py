@@ -15,6 +15,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
+from typing import NamedTuple
 
 import numpy as np
 
@@ -40,6 +41,14 @@ WIDE = 1000  # dimensions
 MUCH_DATA = 10**6  # stored entries
 
 
+class TargetRun(NamedTuple):
+    """The run whose last loss is the target: its method's label, its peak step size and its length."""
+
+    method: str
+    gamma: float
+    steps: int
+
+
 @dataclass(frozen=True)
 class Task:
     """What the methods race for.
@@ -54,7 +63,7 @@ class Task:
     is_nudged : the runs start at a random point next to the origin, since some method cannot leave 0 itself.
     error : the name of its measure, unless that is the usual one of its class.
     loss : the value that is to be reached in place of a fraction, if the measure is a loss.
-    set_by : the run that has set this loss, in words.
+    set_by, target_run : the run that has set this loss, in words and in numbers.
     full_pass : the number of batches that stands for one pass over all samples; inf if that is not on offer.
     """
 
@@ -69,6 +78,7 @@ class Task:
     loss: float | None = None
     set_by: str = ""
     full_pass: float = math.inf
+    target_run: TargetRun | None = None
 
     def with_full_pass(self, counts: Sequence[int]) -> Task:
         """Return the task with exact gradients on offer, if tuning may choose batches that cost as much."""

@@ -10,14 +10,15 @@ from dataclasses import replace
 
 from verify_rates._compare.question.plan import LINEAR
 from verify_rates._compare.question.settings import without_batches
+from verify_rates._compare.question.task import TargetRun
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.schedule_tuner import Schedules
 from verify_rates._compare.runs.step_size_search import guess_start
 from verify_rates.errors import UsageError
 
 
-def loss_within_budget(experiment: Experiment) -> float:
-    """Return the loss after the budget's steps, at the given batch, with a tuned step size, a warm-up and a decay."""
+def loss_within_budget(experiment: Experiment) -> tuple[float, TargetRun]:
+    """Return the loss after the budget's steps, and its run: at the given batch, with a tuned peak step size."""
     assert experiment.plan.budget is not None
     runner = replace(experiment.runner, schedule=LINEAR)
     nearest_to_sgd = experiment.complete(experiment.mildest)  # such as H = 1 without compression
@@ -27,10 +28,10 @@ def loss_within_budget(experiment: Experiment) -> float:
     coarse_gamma = runs.tune_gamma(guess_start(runner, experiment.task, settings).gamma, steps)
     gamma = runs.tune_gamma(coarse_gamma, steps, stride=0.5)  # by factors of sqrt(2), after those of 2
     # The search may have had luck, so fresh seeds also try a shorter step size.
-    loss = min(runs.mean_final_error(step_size, steps, fresh=True) for step_size in (gamma, gamma / 2**0.5))
+    loss, gamma = min((runs.mean_final_error(peak, steps, fresh=True), peak) for peak in (gamma, gamma / 2**0.5))
     if not loss < runner.first_error(experiment.task):
         raise UsageError(
             f"{experiment.entry.label} does not lower the loss in {steps} steps; "
             "put another method first, raise the budget, or name the loss."
         )
-    return loss
+    return loss, TargetRun(experiment.entry.label, gamma, steps)
