@@ -10,6 +10,7 @@ from verify_rates._pages.page_writer import write_pages as write_pages
 from verify_rates._pages.report import write_html as write_html
 from verify_rates._plots.files import figures as figures
 from verify_rates._sweeps import sweep as sweep
+from verify_rates._training.entry import torch_optimizer as torch_optimizer
 from verify_rates.checks._pipeline import check as check
 from verify_rates.checks._theorem_functions.execution.functions import norm as norm
 from verify_rates.checks._theorem_functions.execution.functions import sq as sq
@@ -264,6 +265,7 @@ __all__ = [
     "timeline",
     "times",
     "topology",
+    "torch_optimizer",
     "torch_problem",
     "total",
     "traffic",
@@ -437,6 +439,7 @@ def expected_time(
     backward: object = ...,
     value_bits: int | None = ...,
     sampled: int | None = ...,
+    shapes: object = ...,
     workers: object = ...,
 ) -> Expected:
     """The expected seconds of a step, for a method with coins."""
@@ -593,6 +596,7 @@ def run_along(
     backward: object = ...,
     value_bits: int | None = ...,
     sampled: int | None = ...,
+    shapes: object = ...,
     workers: object = ...,
 ) -> AlongTrace:
     """The time of a run on links whose bandwidth and latency follow a trace."""
@@ -655,6 +659,7 @@ def stragglers(
     backward: object = ...,
     value_bits: int | None = ...,
     sampled: int | None = ...,
+    shapes: object = ...,
     workers: object = ...,
 ) -> Stragglers:
     """Time per step when every gradient of every worker takes an independent time."""
@@ -693,6 +698,7 @@ def timeline(
     backward: object = ...,
     value_bits: int | None = ...,
     sampled: int | None = ...,
+    shapes: object = ...,
     workers: object = ...,
 ) -> Any:
     """The time per step of a method, from the data dependencies of its step function."""
@@ -709,6 +715,7 @@ def traffic(
     value_bits: int | None = ...,
     sampled: int | None = ...,
     shapes: object = ...,
+    collective: str | None = ...,
     workers: object = ...,
 ) -> Traffic:
     """Bits that one worker sends and receives per step and per communication round."""

@@ -17,7 +17,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import timedelta
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import torch
 import torch.distributed as dist
@@ -116,7 +116,7 @@ class Mailbox:
             reason = "every rank must call torch_optimizer, and reach the others through GLOO_SOCKET_IFNAME"
             raise RankError(f"the ranks have not connected within {self.timeout:g} s; {reason}.") from error
         self._groups.append(group)
-        return weakref.proxy(group)  # its threads and sockets then end with ``close``
+        return cast(dist.ProcessGroup, weakref.proxy(group))  # its threads and sockets then end with ``close``
 
     # --- exchanges ---
 

@@ -108,7 +108,8 @@ def arithmetic(op: str, *operands: Tensor | PerGroup | float) -> Tensor:
         return operand.numbers if isinstance(operand, PerGroup) else len(sizes) * [operand]
 
     result = buffers.empty(vector.shape, vector.dtype, vector.device)
-    for piece, *arguments in zip(result.split(sizes, -1), *map(by_group, operands), strict=True):
+    groups = zip(result.split(sizes, -1), *map(by_group, operands), strict=True) if sizes[1:] else [(result, *operands)]
+    for piece, *arguments in groups:
         if op in WITH_OUTPUT:
             WITH_OUTPUT[op](*arguments, out=piece)
         else:
