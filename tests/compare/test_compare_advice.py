@@ -1,14 +1,18 @@
 """Advice that is fair and ready to run: a map's rivals, what a winner has become, and the next step."""
 
 import ast
+from dataclasses import replace
+from typing import NamedTuple
 
 import numpy as np
 import pytest
 from screen import assert_fits_a_screen
 
 import verify_rates as vr
+from verify_rates._compare.advice import advise_on_comparison
 from verify_rates._compare.question.problems import read_tasks
 from verify_rates._compare.question.rivals import list_rivals
+from verify_rates.solvers.method import REGISTRY, get_method
 
 pytestmark = pytest.mark.slow
 
@@ -126,3 +130,53 @@ def test_a_method_reaches_its_own_loss_within_the_budget():
     asked = {"problem": "network(batch=8)", "budget": 256, "accumulate": 1, "workers": 8, "latency": "40ms"}
     (point,) = vr.compare("diloco(H=10, tau=1, alpha=0.4, beta=0.7)", **asked).studies[0].points
     assert point.tuned_steps <= 1.25 * 260
+
+
+def test_compressed_messages_are_not_promised_in_16_bits():
+    assert "up to 2 times the bytes" in said(vr.compare("ef_sgd", problem=EASY, size="350M:bf16", delta=1, **QUICK))
+
+
+@pytest.mark.parametrize(("topology", "has_call"), [("ring", True), ("one_peer", False)])
+def test_only_a_fixed_topology_gets_a_call(topology, has_call):
+    answer = said(vr.compare("gossip_sgd", problem=EASY, topology=topology, **QUICK))
+    assert ("model.parameters()" in answer) == has_call
+
+
+@pytest.mark.parametrize(("compressor", "is_rounded"), [("topk:1%", True), ("topk:25%", False)])
+def test_a_call_with_another_compression_ratio_says_so(compressor, is_rounded):
+    answer = said(vr.compare("ef_sgd", problem=EASY, compressor=compressor, **QUICK))
+    assert ("too small for delta" in answer) == is_rounded
+
+
+class State(NamedTuple):
+    x: vr.Shared
+
+
+class Hyper(NamedTuple):
+    gamma: float
+
+
+def test_a_users_method_does_not_replace_the_rival_of_its_name(monkeypatch):
+    monkeypatch.setitem(REGISTRY, "local_sgd", get_method("local_sgd"))
+
+    @vr.method(state=State, hyper=Hyper)
+    def local_sgd(s, w, h, t):
+        return State(x=s.x - h.gamma * vr.mean(w, vr.grad(w, s.x)))
+
+    answer = said(vr.compare("dd_ef_sgd", over={"tau": [0, 1]}, delta=1, problem=EASY, **QUICK))
+    assert answer.startswith("Local SGD (H = ") and "the built-in local_sgd" in answer
+    assert "import or define your local_sgd" in said(vr.compare(local_sgd, problem=EASY, **QUICK))
+
+
+def test_among_tied_methods_the_call_is_that_of_the_headline(monkeypatch):
+    """Only the last interval lies clearly below the first."""
+    intervals = [(140, 156, 170), (80, 95, 150), (85, 90, 95)]
+
+    def advise_with_these_times(result, experiments):
+        for study, (low, seconds, high) in zip(result.studies, intervals, strict=True):
+            study.points[0] = replace(study.points[0], tuned_low=low, tuned=seconds, tuned_high=high)
+        return advise_on_comparison(result, experiments)
+
+    monkeypatch.setattr("verify_rates._compare.call.advise_on_comparison", advise_with_these_times)
+    result = vr.compare(["gd", "fedavg(H=2)", "local_sgd(H=2)"], problem=EASY, **QUICK)
+    assert said(result).startswith("Local SGD (H=2) is 1.7 times faster") and advised_call(result)[0] == "local_sgd"

@@ -80,3 +80,9 @@ def test_the_command_still_reports_that_the_given_run_has_no_guarantee(tmp_path)
     assert done.exit_code == 4 and done.stdout.startswith("No bound was found")
     data = json.loads(CliRunner().invoke(main, [*job, "--json"]).stdout)
     assert data["covered"]["ok"] and not data["guarantee"]["ok"]
+
+
+def test_the_legend_gives_the_peak_of_a_warm_up():
+    warm_up = [*np.linspace(0, 0.6, 5), *np.linspace(0.6, 0, 25)]
+    *_, given = vr.guarantee(run(warm_up, "quadratic(sigma2=0.1)")).plot().axes[0].lines
+    assert given.get_label().endswith("= 0 to 0.6 to 0")

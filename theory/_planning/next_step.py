@@ -124,13 +124,20 @@ def _command(network: prices.Network, advice: Advice, quantiser: str | None) -> 
         "bandwidth": units.with_prefix(given["bandwidth"], "bit/s").replace(" ", ""),
         "collective": given["collective"],
     }
-    methods = map(shlex.quote, [f"diloco({diloco})", f"co2({co2})", "dd_ef_sgd"])
+    # DiLoCo takes local steps of AdamW, so CO2 gets Adam too.  The method of the line that trains must take part.
+    baseline = ["adam"] if _is_synchronous(hyper, compressor) else []
+    methods = map(shlex.quote, [*baseline, f"diloco({diloco})", f"co2_adam({co2})", "dd_ef_sgd"])
     flags = [f"--{name} {shlex.quote(str(value))}" for name, value in options.items()]
     return _in_lines(["verify-rates compare", *methods, *flags], ending=" \\")
 
 
+def _is_synchronous(hyper: dict[str, float], compressor: str | None) -> bool:
+    """Whether DiLoCo has nothing to save."""
+    return (hyper["H"], hyper["tau"], compressor) == (1, 0, None)
+
+
 def _optimizer(size: str, hyper: dict[str, float], compressor: str | None) -> str:
-    is_synchronous = (hyper["H"], hyper["tau"], compressor) == (1, 0, None)  # DiLoCo then has nothing to save
+    is_synchronous = _is_synchronous(hyper, compressor)
     method, settings = ("adam", "}") if is_synchronous else ("diloco", f", {json.dumps(hyper)[1:]}")
     arguments = [f'vr.torch_optimizer("{method}"', "model.parameters()", '{"gamma": lr' + settings]
     if compressor:

@@ -18,6 +18,7 @@ from verify_rates._compare.question.entries import DELAY
 from verify_rates._compare.question.plan import CONSTANT
 from verify_rates._compare.question.settings import BATCHES, DELTA, Choice, hyper_parameters
 from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.remarks import SAME_DELTA
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import COLUMNS, wrapped
 from verify_rates._training.coverage import obstacle_to_training
@@ -25,19 +26,21 @@ from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers._weight_exchange import sends_weights
 from verify_rates.solvers._worker_weights import has_weights
+from verify_rates.solvers.method import _is_built_in, _taken_names
+from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._notation import units
 
 ON_ONE_NETWORK = "Next, compare on one network, for the prices of real exchanges and a call of vr.torch_optimizer."
 
 
 def advise_on_comparison(result: Comparison, experiments: Sequence[Experiment]) -> list[str]:
-    """Write the next step for the first problem's winner.  Among tied methods, that is the one named first."""
+    """Write the next step for the first problem's winner.  Among tied methods, the headline's comes first."""
     race, *other_problems = make_races(result.sweeps)
     if any(study.is_claim for study in result.studies) or not any(map(tied, race.cases)):
         return []
     if len(race.cases) > 1:
         return [ON_ONE_NETWORK]
-    winner = tied(race.cases[0])[0]
+    winner = max(tied(race.cases[0]), key=lambda method: len(race.gains(method)))
     experiment = experiments[winner]
     return advise(experiment, experiment.plan.links[0], race.studies[winner], names_problem=bool(other_problems))
 
@@ -61,8 +64,13 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
         priced_bits = 8 * units.number_bytes(experiment.plan.network["size"])
         if priced_bits == 16 and not sends_weights(method, hyper):
             arguments.append("wire_dtype=torch.bfloat16")
+            if "compress" in experiment.entry.operations:
+                sentences.append(
+                    "The optimiser's compressor works in float32: up to 2 times the bytes that were priced."
+                )
         elif priced_bits < 32:
             sentences.append(f"The optimiser sends float32 here, {32 // priced_bits} times the bytes that were priced.")
+        sentences += _warn_of_call(experiment, link, choice)
         sentences.append(_introduce_call(experiment, choice, study.problem if names_problem else ""))
         call = _wrap_call(arguments)
     return [*"\n".join(wrapped(sentence, later="  ") for sentence in sentences).splitlines(), *call]
@@ -74,7 +82,23 @@ def _why_no_optimiser(experiment: Experiment, hyper: Hyper) -> str:
         return "the optimiser cannot adapt its staleness and its compression ratio"
     if experiment.plan.sampled or has_weights(experiment.task.problem):
         return "the optimiser averages over all workers, with equal weights"
+    topology = experiment.plan.run_options(experiment.entry).get("topology")
+    if topology is not None and len(get_topology(topology, experiment.task.problem.n).members) > 1:
+        return "the optimiser needs a topology that does not change over time"
     return obstacle_to_training(experiment.entry.method, hyper)
+
+
+def _warn_of_call(experiment: Experiment, link: Link, choice: Choice) -> Iterator[str]:
+    """Say where the call may not be what the user takes it for."""
+    method, messages = experiment.entry.method, experiment.messages
+    if not _is_built_in(method):
+        yield f"Your training script must import or define your {method.name}."
+    elif method.name in _taken_names():
+        yield f"This is the built-in {method.name}, so your training script must not import your own."
+    if messages and messages.is_sparse:
+        asked = link.delta if messages.is_tuned else messages.meant
+        if asked and not 1 / SAME_DELTA < choice[DELTA] / asked < SAME_DELTA:
+            yield f"The problem is too small for delta = {asked:.3g}, so the runs have used {choice[DELTA]:.3g}."
 
 
 def _introduce_call(experiment: Experiment, choice: Choice, problem: str) -> str:

@@ -253,7 +253,10 @@ def _learning_rate(history: History) -> str:
     name = str(covered_run.learning_rate_name(history.setup))
     value = history.setup.hyper[name]
     symbol = r"$\gamma$" if name == "gamma" else name
-    return f"{symbol} = {value[0]:.3g} to {value[-1]:.3g}" if isinstance(value, list) else f"{symbol} = {value:.3g}"
+    if not isinstance(value, list):
+        return f"{symbol} = {value:.3g}"
+    peak = f" to {max(value):.3g}" if max(value) > max(value[0], value[-1]) else ""  # of a warm-up
+    return f"{symbol} = {value[0]:.3g}{peak} to {value[-1]:.3g}"
 
 
 def _free_colours(axes: Axes) -> list[str]:

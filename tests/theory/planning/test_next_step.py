@@ -50,7 +50,8 @@ def test_the_next_step_is_accepted_and_keeps_the_workers_busy(changes):
     assert x.max() < 1
 
     words = shlex.split(plan.next_step.command.replace("\\\n", ""))[2:]
-    assert [read_entry(spec).method.name for spec in words[:3]] == ["diloco", "co2", "dd_ef_sgd"]
+    compared = [read_entry(spec).method.name for spec in words[: words.index("--problem")]]
+    assert compared[0] == method and compared[-3:] == ["diloco", "co2_adam", "dd_ef_sgd"]
     assert compare.make_context("compare", words).params["collective"] == "direct"
 
 

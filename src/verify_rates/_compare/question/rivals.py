@@ -12,10 +12,11 @@ from verify_rates._compare.question.entries import Entry, read_entry
 from verify_rates._compare.question.task import Task
 from verify_rates.problems.families.network import Network
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers.method import _BuiltIn, get_method
 
 # The best momentum is 0.5 on the digits and 0.8 on a9a, so the usual 0.9 alone would be a weak rival.
-RIVALS = ("sgd_momentum(beta=[0, 0.5, 0.8, 0.9, 0.95])", "local_sgd")
-RIVALS_ON_NEURAL_NETWORKS = (*RIVALS, "adam")
+RIVALS = {"sgd_momentum": {"beta": [0, 0.5, 0.8, 0.9, 0.95]}, "local_sgd": {}}
+RIVALS_ON_NEURAL_NETWORKS = RIVALS | {"adam": {}}
 
 
 def list_rivals(task: Task, mapped: Sequence[Entry]) -> list[Entry]:
@@ -23,6 +24,7 @@ def list_rivals(task: Task, mapped: Sequence[Entry]) -> list[Entry]:
     if task.allocates:  # they would seek a common minimiser, which is another task
         return []
     is_neural = isinstance(task.problem, Network) or shapes_of(task.problem)
-    rivals = map(read_entry, RIVALS_ON_NEURAL_NETWORKS if is_neural else RIVALS)
+    options = RIVALS_ON_NEURAL_NETWORKS if is_neural else RIVALS
+    rivals = [read_entry((get_method(_BuiltIn(name)), values)) for name, values in options.items()]
     labels = {entry.label for entry in mapped}
     return [rival for rival in rivals if rival.label not in labels]
