@@ -20,7 +20,6 @@ from collections import deque
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
-from statistics import median
 from typing import NamedTuple
 
 from processes import LIBC, forked
@@ -84,11 +83,11 @@ class Network(NamedTuple):
         return inside(self.namespaces[rank])
 
     def probe(self) -> Link:
-        """What ping and iperf3 measure from host 0 to host 1."""
+        """What ping and iperf3 measure from host 0 to host 1.  The least round trip owes least to the machine's load."""
         with self.host(1), forked(os.execvp, "iperf3", ["iperf3", "-s", "-1", "--logfile", os.devnull]), self.host(0):
             round_trips_ms = re.findall(r"time=([\d.]+)", shell("ping -n -c 9 -i 0.2 10.77.1.2"))
             transfer = json.loads(shell("iperf3 -c 10.77.1.2 --time 5 --omit 2 --json"))
-        return Link(median(map(float, round_trips_ms)) / 2000, transfer["end"]["sum_received"]["bits_per_second"])
+        return Link(min(map(float, round_trips_ms)) / 2000, transfer["end"]["sum_received"]["bits_per_second"])
 
 
 @contextmanager

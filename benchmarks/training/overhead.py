@@ -19,8 +19,7 @@ import verify_rates as vr
 
 RANKS, BATCH, LEARNING_RATE, TAU, SHARE = 2, 64, 0.1, 8, 0.01
 WARM_STEPS, TIMED_STEPS = 10, 12  # the queue is full before the clock starts
-REPEATS = {2048: 3, 6816: 1}  # by width: 5.3 and 50 million weights
-LOOPS = ("ddp", "by hand", "dd_ef_sgd")
+LOOPS = {2048: 3 * ["ddp", "by hand", "dd_ef_sgd"], 6816: ["ddp", "dd_ef_sgd"]}  # by width: 5.3M and 50M weights
 
 
 def hand_written_step(model: nn.Module) -> Callable[[], None]:
@@ -84,9 +83,9 @@ def train(loop: str, width: int) -> dict[str, float]:
 
 def measure() -> Iterator[dict[str, object]]:
     """Medians over ranks and repeats.  The loops take turns, so that a change of the load meets them all."""
-    for width, repeats in REPEATS.items():
-        runs = {loop: [] for loop in LOOPS}
-        for loop in LOOPS * repeats:
+    for width, loops in LOOPS.items():
+        runs = {loop: [] for loop in loops}
+        for loop in loops:
             runs[loop] += on_ranks(partial(train, loop, width), RANKS)
         for loop, rows in runs.items():
             yield {"loop": loop} | {key: median(row[key] for row in rows) for key in rows[0]}

@@ -21,6 +21,7 @@ HOSTS = (2, 3, 6)
 SHAPES = ((256, 128), (256,), (128, 256), (128,))
 D = sum(map(math.prod, SHAPES))
 COMPUTE = 0.05  # seconds of a gradient
+DRAIN_SECONDS = 0.3  # for a host's last packets and acknowledgements to leave
 
 
 class Case(NamedTuple):
@@ -39,6 +40,7 @@ CASES = {
     "delayed top-k": Case("dd_ef_sgd", {"tau": 2}, "topk:3%", "direct", 24),
     "delayed top-k, gloo": Case("dd_ef_sgd", {"tau": 2}, "topk:3%", "gloo", 12),
     "block top-k": Case("ef_sgd", {}, "block_topk(k=4, chunk=64)", "direct", 8),
+    "block top-k, small blocks": Case("ef_sgd", {}, "block_topk(k=4, chunk=8)", "direct", 8),
     "signs": Case("ef_sgd", {}, "scaled_sign", "direct", 8),
     "4-bit quantiser": Case("ef_sgd", {}, "rounded:4", "direct", 6),
     "PowerSGD": Case("powersgd", {"rank": 4}, None, "direct", 6),
@@ -54,6 +56,17 @@ def predict(case: Case, n: int, link: Link) -> dict[str, float]:
     return {"predicted_seconds": timeline.seconds_per_step, "predicted_bytes": traffic.up_per_step / 8}
 
 
+def bytes_when_idle(optimizer: torch.optim.Optimizer) -> int:
+    optimizer.state_dict()  # it waits for the messages under way
+    time.sleep(DRAIN_SECONDS)
+    return sent_bytes()
+
+
+def draw_gradient(tensors: list[torch.Tensor]) -> None:
+    for tensor in tensors:
+        tensor.grad = torch.randn_like(tensor)
+
+
 def time_steps(case: Case) -> dict[str, float]:
     """The optimiser's own work is on the clock, although the prediction leaves it out."""
     torch.manual_seed(dist.get_rank())
@@ -61,19 +74,18 @@ def time_steps(case: Case) -> dict[str, float]:
     optimizer = vr.torch_optimizer(
         case.method, tensors, {"lr": 0.01, **case.hyper}, compressor=case.compressor, collective=case.collective
     )
-    bytes_before, cpu_before, clock = sent_bytes(), time.process_time(), [time.monotonic()]
+    draw_gradient(tensors)
+    optimizer.step()  # the first one also compares the ranks' weights
+    bytes_before, cpu_before, clock = bytes_when_idle(optimizer), time.process_time(), [time.monotonic()]
     steps = case.steps // 2 + case.steps
     for _ in range(steps):
-        for tensor in tensors:
-            tensor.grad = torch.randn_like(tensor)
+        draw_gradient(tensors)
         sleep_until(clock[-1] + COMPUTE)
         optimizer.step()
         clock.append(time.monotonic())
-    optimizer.state_dict()  # it waits for the messages under way
-    dist.barrier()
     row = {
         "seconds": (clock[-1] - clock[-1 - case.steps]) / case.steps,
-        "bytes": (sent_bytes() - bytes_before) / steps,
+        "bytes": (bytes_when_idle(optimizer) - bytes_before) / steps,
         "cpu_seconds": (time.process_time() - cpu_before) / steps,
     }
     optimizer.finish()

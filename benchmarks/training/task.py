@@ -1,43 +1,41 @@
-"""The race's task, network and entrants, and their tuning by ``compare``."""
+"""The race's task, network and entrants."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from typing import NamedTuple
 
 import torch
 from adam_steps import BETA_2, delayed_topk_adam, powersgd_adam
-from network import Link, slow_network
+from network import Link
 from sklearn.datasets import load_digits
 from torch import Tensor, nn
 
-import verify_rates as vr
 from verify_rates.solvers.method import Method
 
 LINK = Link(latency=0.025, bandwidth=4e6)
 HOSTS, SAMPLES_PER_HOST, BATCH = 4, 350, 8
 COMPUTE = 0.02  # seconds to which a sleep fills up each batch, so that the hosts need not compete for cores
 TARGET = 0.15  # held-out cross-entropy
-ACCUMULATION = [1, 2, 4, 8, 16]
+TOP_K = ["topk:25%", "topk:10%", "topk:3%"]
 LOCAL_STEPS = [4, 8, 16, 32]
 
 
 class Entrant(NamedTuple):
-    """A list in ``hyper`` is tuned.  PyTorch's entrants are tuned as step functions, at the prices of gloo."""
+    """PyTorch's entrants are tuned as step functions, at the prices of gloo."""
 
     method: str | Method
-    hyper: dict[str, float | list[float]]
+    grid: dict[str, list[float] | list[str]]
     collective: str
     seeds: int  # of the race; fewer where a run is long
 
 
 ENTRANTS = {
-    "delayed top-k": Entrant(delayed_topk_adam, {"tau": [1, 2, 4]}, "direct", 5),
-    "CO2": Entrant("co2_adam", {"H": LOCAL_STEPS, "tau": 1, "alpha": [0.5, 1], "beta": [0, 0.5]}, "direct", 5),
-    "DiLoCo": Entrant("diloco", {"H": LOCAL_STEPS, "tau": 0, "beta": [0.5, 0.9]}, "direct", 5),
-    "DDP": Entrant("adam", {"theta": BETA_2}, "gloo", 3),
+    "delayed top-k": Entrant(delayed_topk_adam, {"tau": [1, 2, 4], "compressor": TOP_K}, "direct", 5),
+    "CO2": Entrant("co2_adam", {"H": LOCAL_STEPS, "tau": [1], "alpha": [0.5, 1], "beta": [0, 0.5]}, "direct", 5),
+    "DiLoCo": Entrant("diloco", {"H": LOCAL_STEPS, "tau": [0], "beta": [0.5, 0.9]}, "direct", 5),
+    "DDP": Entrant("adam", {"theta": [BETA_2]}, "gloo", 3),
     "PowerSGD hook": Entrant(powersgd_adam, {"rank": [2, 4, 8]}, "gloo", 3),
-    "periodic averaging": Entrant("diloco", {"H": LOCAL_STEPS, "tau": 0, "alpha": 1, "beta": 0}, "gloo", 5),
+    "periodic averaging": Entrant("diloco", {"H": LOCAL_STEPS, "tau": [0], "alpha": [1], "beta": [0]}, "gloo", 5),
 }
 
 
@@ -52,34 +50,3 @@ def digits() -> list[tuple[Tensor, Tensor]]:
     order = torch.randperm(len(labels), generator=torch.Generator().manual_seed(0))
     parts = order.split([SAMPLES_PER_HOST] * HOSTS + [len(labels) - HOSTS * SAMPLES_PER_HOST])
     return [(pixels[part].float() / 16, labels[part]) for part in parts]
-
-
-def tune() -> Iterator[dict[str, object]]:
-    """Learning rates are constant, so that the time to the target can be read from a curve."""
-    with slow_network(HOSTS, LINK) as network:
-        link = network.probe()._asdict()
-    *clients, held_out = digits()
-    problem = vr.torch_problem(new_model(), nn.CrossEntropyLoss(), clients, batch=BATCH, held_out=held_out)
-    for name, entrant in ENTRANTS.items():
-        comparison = vr.compare(
-            [(entrant.method, entrant.hyper)],
-            problem=problem,
-            loss=TARGET,
-            schedule="constant",
-            accumulate=ACCUMULATION,
-            compute=COMPUTE,
-            collective=entrant.collective,
-            seeds=8,
-            worst_case=False,
-            jobs=1,
-            **link,
-        )
-        point = comparison.studies[0].points[0]
-        yield {
-            "entrant": name,
-            **link,
-            "settings": dict(point.tuned_settings),
-            "lr": point.tuned_gamma,
-            "steps": point.tuned_steps,
-            "seconds": point.tuned,
-        }

@@ -1,0 +1,105 @@
+"""The figure and the two tables of docs/findings/training.md, from the stored results."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import numpy as np
+from matplotlib.figure import Figure
+from results import Row, read_rows
+from task import COMPUTE, ENTRANTS, HOSTS, LINK, TARGET
+
+DOCS = Path(__file__).parents[2] / "docs"
+PRICE_TOLERANCE, SHARE_OF_CASES, CPU_RATIO, MEMORY_RATIO, RACE_FACTOR = 0.15, 0.9, 0.7, 2, 1.25  # the aims
+COLOURS = ("#0072B2", "#009E73", "#CC79A7", "#333333", "#E69F00", "#D55E00")
+
+
+def is_ours(run: Row) -> bool:
+    return ENTRANTS[run["entrant"]].collective == "direct"
+
+
+def races() -> list[tuple[Row, Row]]:
+    """Each run with its tuning, the fastest first."""
+    pairs = zip(read_rows("race"), read_rows("tuning"), strict=True)
+    return sorted(pairs, key=lambda pair: pair[0]["seconds"] or math.inf)
+
+
+def marked(text: str, is_met: bool) -> str:
+    return text if is_met else f"**missed:** {text}"
+
+
+def agreement(quantity: str, share: float) -> str:
+    ratios = [row[quantity] / row[f"predicted_{quantity}"] for row in read_rows("prices")]
+    close = sum(abs(ratio - 1) <= PRICE_TOLERANCE for ratio in ratios)
+    return marked(f"{close} of {len(ratios)} ({min(ratios):.2f} to {max(ratios):.2f})", close >= share * len(ratios))
+
+
+def table_of_aims() -> Iterator[tuple[str, ...]]:
+    yield "ratio", "aim", "result"
+    within = f"within {PRICE_TOLERANCE:.0%}"
+    yield "step time / `timeline`", f"{SHARE_OF_CASES:.0%} {within}", agreement("seconds", SHARE_OF_CASES)
+    yield "bytes / `traffic`", within, agreement("bytes", 1)
+    ddp, by_hand, ours, large_ddp, large = read_rows("overhead")
+    cpu = ours["cpu_seconds"] / by_hand["cpu_seconds"]
+    yield "CPU time / hand-written loop", str(CPU_RATIO), marked(f"{cpu:.2f}", cpu <= CPU_RATIO)
+    growth = [large[key] / ours[key] for key in ("weights", "cpu_seconds")]
+    yield "CPU time, 50M / 5.3M weights", f"linear: {growth[0]:.1f}", f"{growth[1]:.1f}"
+    memory = ours["peak_mib"] / ddp["peak_mib"]
+    both = f"{memory:.2f} (50M: {large['peak_mib'] / large_ddp['peak_mib']:.2f})"
+    yield "peak memory / DDP with SGD", str(MEMORY_RATIO), marked(both, memory <= MEMORY_RATIO)
+    gaps = [(run["seconds"] or math.inf) / tuning["seconds"] for run, tuning in races() if is_ours(run)]
+    is_met = all(1 / RACE_FACTOR <= gap <= RACE_FACTOR for gap in gaps)
+    yield "time to target / `compare`", f"within {RACE_FACTOR}", marked(", ".join(f"{g:.2f}" for g in gaps), is_met)
+
+
+def table_of_race() -> Iterator[tuple[str, ...]]:
+    yield "method", "seconds", "`compare` said", "ratio of steps", "of step time"
+    for run, tuning in races():
+        expected = f"{tuning['seconds']:.1f}"
+        if run["steps"] is None:
+            yield run["entrant"], "not reached", expected, "", ""
+            continue
+        steps, seconds = (run[key] / tuning[key] for key in ("steps", "seconds"))
+        yield run["entrant"], f"{run['seconds']:.1f}", expected, f"{steps:.2f}", f"{seconds / steps:.2f}"
+
+
+def markdown(table: Iterator[tuple[str, ...]]) -> str:
+    head, *rows = table
+    return "".join(f"| {' | '.join(row)} |\n" for row in (head, ["---"] * len(head), *rows))
+
+
+def curves() -> Figure:
+    figure = Figure(figsize=(8, 4.4), layout="constrained")
+    axes = figure.subplots()
+    colours = dict(zip(ENTRANTS, COLOURS, strict=True))
+    for run, _ in races():
+        clock, losses, colour = np.mean(run["clock"], axis=0), np.array(run["losses"]), colours[run["entrant"]]
+        source, style = ("torch_optimizer", "-") if is_ours(run) else ("PyTorch", "--")
+        outcome = f"{run['seconds']:.1f} s" if run["seconds"] else "not reached"
+        axes.plot(clock, losses.mean(axis=0), style, color=colour, label=f"{run['entrant']} ({source}): {outcome}")
+        axes.fill_between(clock, losses.min(axis=0), losses.max(axis=0), color=colour, alpha=0.15, linewidth=0)
+    axes.axhline(TARGET, color="grey", linestyle=":", linewidth=1)
+    slowest = max(run["seconds"] or run["clock"][0][-1] for run, _ in races())
+    axes.set(xlabel="wall-clock time (s)", ylabel="held-out loss", yscale="log", xlim=(0, 1.1 * slowest))
+    ticks = (0.1, TARGET, 0.3, 0.5, 1, 2)
+    axes.set_yticks(ticks, map(str, ticks))
+    axes.minorticks_off()
+    axes.spines[["top", "right"]].set_visible(False)
+    axes.legend(title=f"Time to a loss of {TARGET}", frameon=False, alignment="left")
+    figure.suptitle(
+        f"A small MLP, trained over TCP at {LINK.bandwidth / 1e6:g} Mbit/s and {1000 * LINK.latency:g} ms latency"
+    )
+    conditions = f"{HOSTS} hosts on one machine, {1000 * COMPUTE:g} ms a batch, all tuned with Adam"
+    axes.set_title(f"{conditions}; mean and range over seeds", fontsize=9, color="dimgrey")
+    return figure
+
+
+def write() -> None:
+    tables = [markdown(table_of_aims()), markdown(table_of_race())]
+    print(*tables, sep="\n")
+    page = DOCS / "findings" / "training.md"
+    page.write_text(re.sub(r"(?m)(^\|.*\n)+", lambda _: tables.pop(0), page.read_text("utf-8")), "utf-8")
+    curves().savefig(DOCS / "figures" / "training.png", dpi=150)
