@@ -83,7 +83,7 @@ class Network(NamedTuple):
         return inside(self.namespaces[rank])
 
     def probe(self) -> Link:
-        """What ping and iperf3 measure from host 0 to host 1.  The least round trip owes least to the machine's load."""
+        """What ping and iperf3 measure from host 0 to host 1.  The shortest round trip owes least to the load."""
         with self.host(1), forked(os.execvp, "iperf3", ["iperf3", "-s", "-1", "--logfile", os.devnull]), self.host(0):
             round_trips_ms = re.findall(r"time=([\d.]+)", shell("ping -n -c 9 -i 0.2 10.77.1.2"))
             transfer = json.loads(shell("iperf3 -c 10.77.1.2 --time 5 --omit 2 --json"))

@@ -23,7 +23,7 @@ from torch.distributed.optim import PostLocalSGDOptimizer
 import verify_rates as vr
 from verify_rates.theory._quadratic.prediction.curve import STAYS, arrival
 
-RUN_LENGTH = 2  # times the steps that compare expects
+RUN_LENGTH = 1.5  # times the steps that compare expects
 FIRST_SEED = 2000  # of PyTorch's generator, which the tuning does not draw its batches from
 
 Trainer = tuple[nn.Module, torch.optim.Optimizer, Callable[[], object]]  # the last ends the run
@@ -66,7 +66,7 @@ def train(tuning: Row, data: list[tuple[Tensor, Tensor]], seed: int) -> list[tup
     torch.manual_seed(FIRST_SEED + HOSTS * seed + dist.get_rank())
     snapshots = [(0, 0.0, nn.utils.parameters_to_vector(model.parameters()).detach())]
     start = common_start()
-    for step in range(1, RUN_LENGTH * int(tuning["steps"]) + 1):
+    for step in range(1, math.ceil(RUN_LENGTH * tuning["steps"]) + 1):
         end_of_compute = time.monotonic() + tuning["batches"] * COMPUTE
         samples = torch.randint(len(labels), (tuning["batches"] * BATCH,))
         optimizer.zero_grad()

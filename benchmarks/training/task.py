@@ -30,11 +30,11 @@ class Entrant(NamedTuple):
 
 
 ENTRANTS = {
-    "delayed top-k": Entrant(delayed_topk_adam, {"tau": [1, 2, 4], "compressor": TOP_K}, "direct", 5),
+    "delayed top-k": Entrant(delayed_topk_adam, {"tau": [1, 2, 4], "compressor": TOP_K}, "direct", 4),
     "CO2": Entrant("co2_adam", {"H": LOCAL_STEPS, "tau": [1], "alpha": [0.5, 1], "beta": [0, 0.5]}, "direct", 5),
     "DiLoCo": Entrant("diloco", {"H": LOCAL_STEPS, "tau": [0], "beta": [0.5, 0.9]}, "direct", 5),
-    "DDP": Entrant("adam", {"theta": [BETA_2]}, "gloo", 3),
-    "PowerSGD hook": Entrant(powersgd_adam, {"rank": [2, 4, 8]}, "gloo", 3),
+    "DDP": Entrant("adam", {"theta": [BETA_2]}, "gloo", 2),
+    "PowerSGD hook": Entrant(powersgd_adam, {"rank": [2, 4, 8]}, "gloo", 2),
     "periodic averaging": Entrant("diloco", {"H": LOCAL_STEPS, "tau": [0], "alpha": [1], "beta": [0]}, "gloo", 5),
 }
 
