@@ -132,5 +132,6 @@ nav:
       - findings/exact_tables.md
       - findings/outer.md
       - findings/faults.md
+      - findings/training.md
       - findings/benchmarks.md
       - findings/pepit.md
