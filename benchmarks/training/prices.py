@@ -49,9 +49,9 @@ CASES = {
 }
 
 
-def predict(case: Case, n: int, link: Link) -> dict[str, float]:
+def predict(case: Case, n: int, link: Link, compute: float = COMPUTE) -> dict[str, float]:
     options = {"n": n, "shapes": SHAPES, "compressor": case.compressor, "collective": case.collective}
-    timeline = vr.timeline(case.method, case.hyper, compute=COMPUTE, size=4 * D, **link._asdict(), **options)
+    timeline = vr.timeline(case.method, case.hyper, compute=compute, size=4 * D, **link._asdict(), **options)
     traffic = vr.traffic(case.method, case.hyper, d=D, **options)
     return {"predicted_seconds": timeline.seconds_per_step, "predicted_bytes": traffic.up_per_step / 8}
 

@@ -8,7 +8,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import numpy as np
+import prices
 from matplotlib.figure import Figure
+from network import Link
 from results import Row, read_rows
 from task import COMPUTE, ENTRANTS, HOSTS, LINK, TARGET
 
@@ -31,17 +33,25 @@ def marked(text: str, is_met: bool) -> str:
     return text if is_met else f"**missed:** {text}"
 
 
-def agreement(quantity: str, share: float) -> str:
-    ratios = [row[quantity] / row[f"predicted_{quantity}"] for row in read_rows("prices")]
+def with_cpu_time(row: Row) -> Row:
+    """The price if the measured CPU time is added to the gradient's.  It explains a gap, and is no prediction."""
+    link = Link(row["latency"], row["bandwidth"])
+    return row | prices.predict(prices.CASES[row["case"]], row["hosts"], link, prices.COMPUTE + row["cpu_seconds"])
+
+
+def agreement(rows: list[Row], quantity: str, share: float) -> str:
+    ratios = [row[quantity] / row[f"predicted_{quantity}"] for row in rows]
     close = sum(abs(ratio - 1) <= PRICE_TOLERANCE for ratio in ratios)
     return marked(f"{close} of {len(ratios)} ({min(ratios):.2f} to {max(ratios):.2f})", close >= share * len(ratios))
 
 
 def table_of_aims() -> Iterator[tuple[str, ...]]:
-    yield "ratio", "aim", "result"
+    yield "measure", "aim", "result"
+    cases = read_rows("prices")
     within = f"within {PRICE_TOLERANCE:.0%}"
-    yield "step time / `timeline`", f"{SHARE_OF_CASES:.0%} {within}", agreement("seconds", SHARE_OF_CASES)
-    yield "bytes / `traffic`", within, agreement("bytes", 1)
+    yield "step time / `timeline`", f"{SHARE_OF_CASES:.0%} {within}", agreement(cases, "seconds", SHARE_OF_CASES)
+    yield "with CPU time added afterwards", "", agreement(list(map(with_cpu_time, cases)), "seconds", 0)
+    yield "bytes / `traffic`", within, agreement(cases, "bytes", 1)
     ddp, by_hand, ours, large_ddp, large = read_rows("overhead")
     cpu = ours["cpu_seconds"] / by_hand["cpu_seconds"]
     yield "CPU time / hand-written loop", str(CPU_RATIO), marked(f"{cpu:.2f}", cpu <= CPU_RATIO)
@@ -53,6 +63,8 @@ def table_of_aims() -> Iterator[tuple[str, ...]]:
     gaps = [(run["seconds"] or math.inf) / tuning["seconds"] for run, tuning in races() if is_ours(run)]
     is_met = all(1 / RACE_FACTOR <= gap <= RACE_FACTOR for gap in gaps)
     yield "time to target / `compare`", f"within {RACE_FACTOR}", marked(", ".join(f"{g:.2f}" for g in gaps), is_met)
+    loads = [row["load"] for row in cases + read_rows("race")]
+    yield "load average", "", f"{min(loads)} to {max(loads)}"
 
 
 def table_of_race() -> Iterator[tuple[str, ...]]:
