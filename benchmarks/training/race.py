@@ -83,6 +83,7 @@ def train(tuning: Row, data: list[tuple[Tensor, Tensor]], seed: int) -> list[tup
 
 def time_to_target(steps: np.ndarray, seconds: np.ndarray, losses: np.ndarray) -> Row:
     """By the rule of compare: the mean loss reaches the target, and on average stays there for half as long again."""
+    # A run that ends before that is taken to keep its last loss.
     crossing = arrival(np.append(steps, STAYS * steps[-1]), np.append(losses, losses[-1]), TARGET)
     if math.isinf(crossing):
         return {"steps": None, "seconds": None}
