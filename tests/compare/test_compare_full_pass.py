@@ -78,3 +78,9 @@ def test_a_model_has_a_full_pass_unless_that_would_turn_its_dropout_off():
     assert batches_of_full_pass(problem) == 3
     run = vr.simulate("gd", with_full_passes(problem), {"gamma": 1}, steps=1)
     np.testing.assert_allclose(run.final["x"][0], problem.start - problem.grads(problem.start)[0], atol=1e-6)
+
+
+@pytest.mark.slow
+def test_accumulation_without_noise_is_not_dropped_in_silence():
+    result = vr.compare("gd", problem="quadratic", accumulate=4, latency="1ms", worst_case=False)
+    assert "accumulation is not used" in " ".join(str(result).split())

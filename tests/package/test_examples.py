@@ -110,7 +110,8 @@ def demo():
 
 
 def test_make_demo_draws_the_figures_of_the_readme_with_its_command():
-    assert sorted(demo()) == sorted(re.findall(r'src="docs/figures/([^"]+)"', README))
+    of_the_benchmark = "training.png"
+    assert sorted([*demo(), of_the_benchmark]) == sorted(re.findall(r'src="docs/figures/([^"]+)"', README))
     for page in README, (ROOT / "docs" / "guides" / "delay.md").read_text(encoding="utf-8"):
         assert shlex.split(re.search("verify-rates (compare .*)", page)[1])[:-1] == demo()["map.png"]
 
@@ -153,18 +154,18 @@ def test_the_program_of_the_readme_prints_what_it_shows(tmp_path):
     assert [float(digits) for digits in constant.findall(written)] == expected
 
 
-FALSE_LEMMA = README.partition("## A short function finds a false lemma")[2]
+FALSE_LEMMA = (ROOT / "examples" / "false_lemma.md").read_text(encoding="utf-8")
 
 
 @pytest.mark.slow
-def test_the_function_of_the_readme_refutes_its_lemma(tmp_path):
+def test_the_function_of_the_example_refutes_its_lemma(tmp_path):
     """Only the verdict is compared, since another version of NumPy may find another case."""
     (tmp_path / "lemma.py").write_text(block("python", FALSE_LEMMA))
     program = subprocess.run([sys.executable, "lemma.py"], cwd=tmp_path, capture_output=True, text=True, check=True)
     assert program.stdout.splitlines()[0] == block("text", FALSE_LEMMA).splitlines()[0]
 
 
-def test_the_counterexample_of_the_readme_holds_in_plain_arithmetic():
+def test_the_counterexample_of_the_example_holds_in_plain_arithmetic():
     shown = block("text", FALSE_LEMMA)
     L, G, delta = (float(re.search(rf" {name} = ([\d.]+);", shown)[1]) for name in ("L", "G", "delta"))
     x, lost = float(re.search(r"x0 = \[(.*?)\]", shown)[1]), (1 - delta) ** 0.5

@@ -396,3 +396,10 @@ def test_a_choice_keeps_its_promise_and_no_more(function, capsys):
     with pytest.raises(SystemExit, match="0"):
         exec(false.script(), {"__name__": "__main__"})
     assert "false fails" in capsys.readouterr().out
+
+
+def test_alternating_choices_are_written_shortly():
+    from verify_rates.checks._theorem_functions.execution.values import write_choices
+
+    assert write_choices({f"a[{i}]": i % 2 for i in range(100)})[1] == "a[1] = a[3] = ... = a[99] = 1"
+    assert "..." not in write_choices({f"a[{i}]": int(i == 4) for i in range(9)})[0]

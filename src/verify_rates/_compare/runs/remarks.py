@@ -15,6 +15,7 @@ from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.probes import is_plain_sgd
 from verify_rates._compare.runs.step_size_search import Ending, Tuned
 from verify_rates._support.significant_digits import round_to_digits
+from verify_rates.problems._gradient_accumulation import is_noisy
 from verify_rates.solvers.topologies import get_topology
 
 BRIEF_LAGS = 4  # a run is brief within this many times the steps that a gradient is under way
@@ -35,6 +36,8 @@ def describe_runs(experiment: Experiment, chosen: Collection[Choice]) -> Iterato
             f"Warning: all {task.problem.n} workers of {name} compute at once, but only the {experiment.plan.sampled} "
             "sampled ones of a synchronous method; to fix the buffer alone, write 'fedbuff(buffer=2)'"
         )
+    if min(experiment.plan.batches) > 1 and not is_noisy(task.problem):
+        yield f"Warning: gradient accumulation is not used on {task.problem.name}, whose gradients have no noise"
     if experiment.full_gradient_batches > 1:
         batches = format_number(experiment.full_gradient_batches)
         yield f"{name} takes full gradients, and each costs as much as {batches} batches"

@@ -71,7 +71,7 @@ def _on_idle_terms(finding: Finding) -> str:
     idle = [str(term + 1) for term in list_idle_terms(finding)]
     if len(idle) > 1:
         return f"; it also held without any one of terms {', '.join(idle)}"
-    return f"; term {idle[0]} never mattered" if idle else ""
+    return f"; term {idle[0]} never mattered in our cases" if idle else ""
 
 
 def list_idle_terms(finding: Finding) -> list[int]:
@@ -193,6 +193,8 @@ class Answer:
             yield f"Each unbroken statement ran in at least {cases:,} cases."
             if sizes and not all(finding.is_formula for finding in passed):
                 yield f"Largest sizes, not all at once: {write_sizes(sizes)}."
+            if any(finding.statement.over is not None and not finding.is_formula for finding in passed):
+                yield "A tested power may still be wrong on a harder problem."
             yield from self._on_dropped_cases(cases)
         tested = {finding.statement.name for finding in self.findings}
         stated = dict.fromkeys([*self.statements, *list_statements(self.listings)])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
+from itertools import pairwise
 
 import numpy as np
 
@@ -37,6 +38,10 @@ def write_choices(values: Mapping[str, object]) -> list[str]:
     texts = []
     for (stem, text), names in groups.items():
         is_uniform = len(names) > 3 and sum(other == stem for other, _ in groups) == 1
+        indices = [name.removeprefix(stem).strip("[]") for name in names]
+        if len(names) > 4 and not is_uniform and all(map(str.isdigit, indices)):
+            is_progression = len({int(b) - int(a) for a, b in pairwise(indices)}) == 1
+            names = [*names[:2], "...", names[-1]] if is_progression else names
         texts.append(f"{names[0]} = ... = {names[-1]} = {text}" if is_uniform else " = ".join([*names, text]))
     return texts
 
