@@ -136,10 +136,10 @@ class Largest(Sparse):
         sample = _sizes(v[:: max(LEAST_STRIDE, self.d // SAMPLE) | 1])
         wanted = min(len(sample), SPARE + int(SURPLUS * k * len(sample) / self.d))
         guess = sample.topk(wanted, sorted=False).values.min()
-        starts = range(0, self.d, CHUNK)
-        candidates = torch.cat(
-            [start + (_sizes(v[start : start + CHUNK]) >= guess).nonzero()[:, 0] for start in starts]
-        )
+        is_small = v.new_empty(self.d, dtype=torch.bool)
+        for entries, marks in zip(v.split(CHUNK), is_small.split(CHUNK), strict=True):
+            torch.lt(entries.abs(), guess, out=marks)
+        candidates = is_small.logical_not_().nonzero()[:, 0]
         places = candidates[_largest(v[candidates], k)] if len(candidates) >= k else _largest(v, k)
         return v[places], places
 
