@@ -44,7 +44,7 @@ def test_a_named_case_must_exist(pytester, run):
 
 
 def test_the_checker_soundness_and_the_releases_never_leave_ci():
-    files = [*TESTS.glob("proofs/*.py"), *TESTS.glob("soundness/*.py"), *TESTS.glob("package/test_released*.py")]
+    files = [*TESTS.glob("proofs_check/*.py"), *TESTS.glob("soundness/*.py"), *TESTS.glob("package/test_released*.py")]
     marked = {file.name for file in files if re.search(r"mark\.(audit|exhaustive)", file.read_text(encoding="utf-8"))}
     assert marked == {"test_lean.py", "test_lean_library.py"}
 

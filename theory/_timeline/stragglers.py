@@ -257,7 +257,7 @@ def stragglers(
     n : number of workers, unless ``compute`` gives it.
     steps, seeds, seed : steps of a run, number of runs, and the seed of all.
     latency, bandwidth, size : in seconds, bit/s and bytes, or as texts such as "1ms" and "400MB".
-    link, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled : as for
+    link, compressor, bytes_share, encode, topology, collective, buckets, backward, value_bits, sampled, shapes : as for
         :func:`verify_rates.timeline`.
 
     Returns

@@ -104,12 +104,11 @@ def arithmetic(op: str, *operands: Tensor | PerGroup | float) -> Tensor:
 
     def by_group(operand: Tensor | PerGroup | float) -> Sequence[Tensor | float]:
         if isinstance(operand, Tensor):
-            return operand.split(sizes, -1)
+            return operand.split_with_sizes(sizes, -1)
         return operand.numbers if isinstance(operand, PerGroup) else len(sizes) * [operand]
 
     result = buffers.empty(vector.shape, vector.dtype, vector.device)
-    groups = zip(result.split(sizes, -1), *map(by_group, operands), strict=True) if sizes[1:] else [(result, *operands)]
-    for piece, *arguments in groups:
+    for piece, *arguments in zip(result.split_with_sizes(sizes, -1), *map(by_group, operands), strict=True):
         if op in WITH_OUTPUT:
             WITH_OUTPUT[op](*arguments, out=piece)
         else:

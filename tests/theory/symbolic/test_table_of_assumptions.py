@@ -19,7 +19,18 @@ from verify_rates.theory._typeset.setting import Setting
 from verify_rates.theory._typeset.text import Latex
 from verify_rates.theory._worst_case.question import statement_of
 
-OF_A_COMMAND = {"pairs", "files", "as_json", "details", "certificate", "latex", "proof", "formula", "formula_seconds"}
+OF_A_COMMAND = {
+    "pairs",
+    "files",
+    "as_json",
+    "details",
+    "certificate",
+    "latex",
+    "width",
+    "proof",
+    "formula",
+    "formula_seconds",
+}
 NETWORK = {"compute", "latency", "bandwidth", "size", "collective", "measured"}  # in Python, of in_seconds
 ONLY_IN_A_SHELL = {
     "worst-case": {"instance", "plot"},
