@@ -57,10 +57,13 @@ class Hyper(NamedTuple):
 
 def test_a_method_keeps_its_own_lr():
     @vr.method(state=State, hyper=Hyper)
-    def damped_descent(s, w, h, t):
+    def descent_with_own_lr(s, w, h, t):
         return State(s.x - h.lr * h.gamma * vr.mean(w, vr.grad(w, s.x)))
 
-    assert vr.simulate(damped_descent, "quadratic", {"lr": 0.1}, steps=1).settings["hyper"] == {"lr": 0.1, "gamma": 0.5}
+    assert vr.simulate(descent_with_own_lr, "quadratic", {"lr": 0.1}, steps=1).settings["hyper"] == {
+        "lr": 0.1,
+        "gamma": 0.5,
+    }
 
 
 @pytest.mark.parametrize("family", ["logistic", "network", "mixture", "language"])

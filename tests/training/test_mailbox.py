@@ -27,9 +27,9 @@ def test_a_dead_or_silent_rank_is_named(fate, words, collective):
     def job(rank):
         model = network()
         opt = vr.torch_optimizer("gd", model.parameters(), {"lr": 0.1}, collective=collective)
-        train(model, opt, [rank], range(3))
-        dist.barrier()
+        train(model, opt, [rank], range(2))
         opt._mailbox.timeout = 5  # only now, since a busy machine may take long to start
+        train(model, opt, [rank], range(2))
         if rank == 1:
             os.kill(os.getpid(), fate)
         train(model, opt, [rank], range(9))
