@@ -19,6 +19,7 @@ from index_page import index_page
 ROOT = Path(__file__).resolve().parents[2]
 README = (ROOT / "README.md").read_text(encoding="utf-8")
 GUIDE = (ROOT / "docs" / "guides" / "methods.md").read_text(encoding="utf-8")  # it tries each job on the template
+LEMMA = (ROOT / "examples" / "false_lemma.md").read_text(encoding="utf-8")  # the README links to it
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
 COMMAND = re.compile(r"(?:^    |^\$ |\| `)(verify-rates [^`\n]*)", re.MULTILINE)
 # The guide leaves train.py to its reader.  This loop is the template's method.
@@ -67,7 +68,7 @@ def try_out(archive: Path, folder: Path) -> None:
 
     run("pip", "install", "--quiet", "--constraint", str(ROOT / "constraints.txt"), str(archive))
     run("python", "-c", f"import verify_rates; assert verify_rates.__version__ == {json.dumps(PROJECT['version'])}")
-    (folder / "readme.py").write_text("\n".join(PROGRAM.findall(README)), encoding="utf-8")
+    (folder / "readme.py").write_text("\n".join(PROGRAM.findall(README + LEMMA)), encoding="utf-8")
     run("python", "readme.py")
     (folder / "train.py").write_text(TRAINING_LOOP, encoding="utf-8")
     for command in COMMAND.findall(README + GUIDE):
