@@ -27,7 +27,7 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cache
 from itertools import pairwise
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 import numpy as np
 from flint import arb, arb_mat
@@ -60,6 +60,7 @@ REGULARISATION = 2.0**-150
 MAX_RESIDUAL = 1e-20  # residuals below this share of the data are rounding
 
 Numbers = Sequence[float | Fraction]
+_Iterate = TypeVar("_Iterate", arb, arb_mat)
 
 
 @dataclass
@@ -195,12 +196,8 @@ class _Step(NamedTuple):
     f: arb_mat
 
 
-def _moved(values: list[arb], changes: list[arb], length: float) -> list[arb]:
+def _moved(values: list[_Iterate], changes: list[_Iterate], length: float) -> list[_Iterate]:
     return [value + length * change for value, change in zip(values, changes, strict=True)]
-
-
-def _moved_matrices(matrices: list[arb_mat], changes: list[arb_mat], length: float) -> list[arb_mat]:
-    return [M + length * change for M, change in zip(matrices, changes, strict=True)]
 
 
 def _reach(values: list[arb], changes: list[arb], inverse_roots: list[arb_mat], matrix_changes: list[arb_mat]) -> float:
@@ -253,8 +250,8 @@ class _State:
         if step:
             s = _moved(s, step.s, length)
             lam = _moved(lam, step.lam, length)
-            X = _moved_matrices(X, step.X, length)
-            S = _moved_matrices(S, step.S, length)
+            X = _moved(X, step.X, length)
+            S = _moved(S, step.S, length)
         traces = [(P * Q).trace() for P, Q in zip(X, S, strict=True)]
         return sum(traces, dot(s, lam)).mid()
 
@@ -339,10 +336,10 @@ class _State:
 
     def move(self, step: _Step, primal_length: float, dual_length: float) -> None:
         self.s = [s.mid() for s in _moved(self.s, step.s, primal_length)]
-        self.X = [X.mid() for X in _moved_matrices(self.X, step.X, primal_length)]
+        self.X = [X.mid() for X in _moved(self.X, step.X, primal_length)]
         self.f = (self.f + primal_length * step.f).mid()
         self.lam = [lam.mid() for lam in _moved(self.lam, step.lam, dual_length)]
-        self.S = [S.mid() for S in _moved_matrices(self.S, step.S, dual_length)]
+        self.S = [S.mid() for S in _moved(self.S, step.S, dual_length)]
         self.nu = (self.nu + dual_length * step.nu).mid()
 
 
@@ -478,5 +475,5 @@ class _Chain:
             return False
         for state, step in zip(self.states, direction.steps, strict=True):
             state.move(step, primal_length, dual_length)
-        self.V = [V.mid() for V in _moved_matrices(self.V, direction.dV, dual_length)]
+        self.V = [V.mid() for V in _moved(self.V, direction.dV, dual_length)]
         return True

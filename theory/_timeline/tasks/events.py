@@ -210,7 +210,7 @@ class EventWorld(ThroughOperate):
     shapes: tuple[tuple[int, ...], ...] = field(default=(), kw_only=True)  # of the model's tensors
     coins: Sequence[bool] | None = None  # outcomes of the coins; None refuses coins
     tossed: list[float] = field(default_factory=list)  # the probabilities of heads of the coins so far
-    under_way: tuple[Any, ...] = field(default=(), kw_only=True)  # the arrivals of the last averages, one a lane
+    under_way: tuple[object, ...] = field(default=(), kw_only=True)  # the arrivals of the last averages, one a lane
     _is_encoded: bool = field(default=False, init=False)  # the last gradient has paid for a compress that is to come
 
     reading = "the time line"

@@ -56,6 +56,7 @@ class ClockWorld(EventWorld):
     step: int = 0
     free_at: dict[Stream, float] = field(default_factory=dict)
     events: list[Event] = field(default_factory=list)
+    under_way: tuple[float, ...] = field(default=(), kw_only=True)
 
     def join(self, moments: Iterable[float]) -> float:
         return max(moments)

@@ -124,7 +124,7 @@ class _Game:
             self.failed_choices.append((choice, constants))
             if refutation:
                 self.failure_reports.append(self._describe_failure(choice, checks, refutation))
-                if answer := self._refute_every_choice(checks, refutation, constants):
+                if answer := self._refute_every_choice(checks, constants):
                     return answer
             else:
                 self.doubts.append(_with_doubtful_choice(checks, choice))
@@ -217,7 +217,7 @@ class _Game:
                 return [*checks, _answer(f"{reason}; {_choice_in_words(choice)}", status=reason)]
         return []
 
-    def _refute_every_choice(self, checks: list[Check], refutation: Check, constants: Numbers) -> list[Check]:
+    def _refute_every_choice(self, checks: list[Check], constants: Numbers) -> list[Check]:
         """Return a refutation of the claim itself, if the failure of this choice leads to one; else nothing."""
         if not self.claim.exists and self._grows_with_n_alone(checks[-1]):
             return checks
