@@ -141,3 +141,30 @@ def test_the_proved_time_of_sgd_on_the_nonconvex_task_is_near_the_forced_one():
     # One pass over all samples removes the term of the noise, which is the one that the hard functions attain.
     (exact,) = vr.compare("gd", **asked).to_frame().itertuples()
     assert exact.forced <= exact.bound < noisy.bound / 10
+
+
+def test_a_choice_of_batches_is_never_slower_than_exact_gradients_alone():
+    """Smaller batches first look faster, but only exact gradients allow a far longer step than the theorem does."""
+    plan = replace(PLAN, batches=tuple(2**power for power in range(10)))
+    problem = get_problem("logistic", data="digits_squares", lam=0.0002, batch=1, n=8)
+    task = Task(problem, convex=True, target=0.01).with_full_pass(plan.batches)
+    bounded = find_bound(Experiment.of(read_entry("dd_ef_sgd(tau=1, compressor=topk:50%)"), task, plan, Kept()), [])
+    worst_case, link = WorstCase(bounded), plan.links[0]
+    space = bounded.search_space(link)
+    bound = worst_case.find_upper_edge(link, space.mildest)
+
+    exact_space = space.restrict({BATCHES: task.full_pass})
+    fitter = Fitter.of(bounded, worst_case.eps)
+    choice, promise = fitter.best(exact_space, bound.choice | {BATCHES: task.full_pass}, bound.promise.gamma)
+    assert space.seconds(bound.choice, bound.promise.steps) <= SOLVER * space.seconds(choice, promise.steps) < math.inf
+
+
+def test_a_network_takes_the_better_bound_of_another_one(monkeypatch):
+    bounded, worst_case = worst_case_of("gd", True)
+    fast, slow = PLAN.links
+    mildest = bounded.search_space(fast).mildest
+    good = worst_case.find_upper_edge(slow, mildest)
+    poor = good._replace(promise=good.promise._replace(steps=1000 * good.promise.steps))
+    monkeypatch.setattr(worst_case, "find_upper_edge", lambda link, _: poor if link == fast else good)
+    bounds = worst_case.find_upper_edges({fast: mildest, slow: mildest})
+    assert bounds[fast].promise == bounds[slow].promise == good.promise

@@ -46,7 +46,7 @@ class Band:
         self._experiment = experiment
         self._bounded = find_bound(experiment, [tuned[link] for link in experiment.plan.axes[0].links])
         self._worst_case = WorstCase(self._bounded)
-        self._bounds = {link: self._worst_case.find_upper_edge(link, choice) for link, choice in tuned.items()}
+        self._bounds = self._worst_case.find_upper_edges(tuned)
         # All networks are searched before any is read, since each may find a better choice for the others.
         for link, bound in self._bounds.items():
             if math.isfinite(bound.promise.steps) and not experiment.plan.is_map:

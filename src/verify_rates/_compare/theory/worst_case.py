@@ -110,6 +110,19 @@ class WorstCase:
 
     # --- the upper edge ---
 
+    def find_upper_edges(self, tuned: Mapping[Link, Choice]) -> dict[Link, Bound]:
+        """Return the best bound on each network.  The searches are local, so each may take that of another one."""
+        searched = {link: self.find_upper_edge(link, choice) for link, choice in tuned.items()}
+        proved = {link: bound for link, bound in searched.items() if math.isfinite(bound.promise.steps)}
+        bounds = dict(searched)
+        for link, own in proved.items():
+            space = self._bounded.search_space(link)
+            others = [self._raise_to_sgd(space, bound) for other, bound in proved.items() if other.delta == link.delta]
+            best = min(others, key=partial(_seconds, space))
+            if _seconds(space, best) < _seconds(space, own):
+                bounds[link] = best._replace(regime=self._find_regime(space, best)) if self._bounded.formula else best
+        return bounds
+
     def find_upper_edge(self, link: Link, tuned: Choice) -> Bound:
         """Return the bound with the fewest seconds on this network.  ``tuned`` is the choice of the runs."""
         space = self._bounded.search_space(link)
@@ -152,6 +165,8 @@ class WorstCase:
             needs_search = not (is_as_fast and sgd.matches(stated.choice))
         if needs_search:
             bounds.append(Bound(*fitter.best(space, stated.choice, stated.promise.gamma)))
+            if exact := self._fit_without_noise(fitter, space, min(bounds, key=partial(_seconds, space))):
+                bounds.append(exact)
 
         best = min(bounds, key=partial(_seconds, space))
         if best is stated:
@@ -159,6 +174,23 @@ class WorstCase:
         self.has_fitted_constants = True
         regime = stated.regime if best.choice == stated.choice else self._find_regime(space, best)
         return best._replace(regime=regime)
+
+    def _fit_without_noise(self, fitter: Fitter, space: SearchSpace, best: Bound) -> Bound | None:
+        """Search again with exact gradients alone, unless these are too costly to beat the best bound.
+
+        Without noise a proof may allow a far longer step, which the batches next to a full pass do not show.
+        """
+        task = self._experiment.task
+        if task.full_pass not in space.values.get(BATCHES, ()):
+            return None
+        fewest_steps = task.gradient_descent_steps(2 / task.values["L"], self.eps)  # at its longest stable step
+        if space.seconds(best.choice | {BATCHES: task.full_pass}, fewest_steps) >= _seconds(space, best):
+            return None
+        exact_space = space.restrict({BATCHES: task.full_pass})
+        stated = self._minimise_formula(space.link, exact_space.values)
+        if not math.isfinite(stated.promise.steps):
+            return None
+        return Bound(*fitter.best(exact_space, stated.choice, stated.promise.gamma))
 
     def _find_regime(self, space: SearchSpace, bound: Bound) -> str:
         """Return what limits the seconds of this bound: compute, latency or bandwidth."""
