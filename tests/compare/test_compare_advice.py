@@ -180,3 +180,12 @@ def test_among_tied_methods_the_call_is_that_of_the_headline(monkeypatch):
     monkeypatch.setattr("verify_rates._compare.call.advise_on_comparison", advise_with_these_times)
     result = vr.compare(["gd", "fedavg(H=2)", "local_sgd(H=2)"], problem=EASY, **QUICK)
     assert said(result).startswith("Local SGD (H=2) is 1.7 times faster") and advised_call(result)[0] == "local_sgd"
+
+
+@pytest.mark.exhaustive
+def test_so_does_its_cell_of_a_map_and_the_answer_doubts_such_a_target():
+    asked = {"problem": "network(batch=8)", "budget": 256, "accumulate": 1, "workers": 8, "latency": "40ms"}
+    result = vr.compare("diloco(tau=1, alpha=0.4, beta=0.7)", over={"H": [1, 2]}, rivals=False, **asked)
+    assert result.studies[0].points[0].tuned_steps <= 1.25 * 256
+    assert "depends strongly on the seeds" in said(result)
+    assert result.studies[0].task[0].endswith("at the given batch, with H = 1")

@@ -43,6 +43,12 @@ from verify_rates.solvers._worker_weights import has_weights
 
 DIGITS = 4  # of the numbers in a trace
 
+FICKLE = 2  # if luck changes a time by this factor, it can hide what most methods gain
+FICKLE_TARGET = (
+    "Warning: the time to the target loss depends strongly on the seeds, so the ranking is doubtful; "
+    "if the loss has stopped falling, lower the budget"
+)
+
 
 class StudyBuilder:
     """The work on one experiment.  All networks are searched before any is read, since each may help the others."""
@@ -64,6 +70,7 @@ class StudyBuilder:
         self._spaces = {link: experiment.search_space(link) for link in experiment.plan.links}
         self._favourites: dict[Link, list[Choice]] = {}  # the predicted best choice, and its runners-up
         self._predicted_steps: dict[Choice, float] = {}
+        self._is_target_fickle = False
         self._is_plain_sgd = cache(lambda choice: is_plain_sgd(experiment, choice))
         self._simpler_method = cache(lambda choice: name_simpler_method(experiment, choice))
 
@@ -80,7 +87,9 @@ class StudyBuilder:
         self._tune_all_networks()
         chosen = {link: self._best_on(space)[0] for link, space in self._spaces.items()}
         common = self._start_study(list(chosen.values()))
-        warnings = warn_of_brief_runs(self.experiment, map(self._best_on, self._spaces.values()))
+        warnings = list(warn_of_brief_runs(self.experiment, map(self._best_on, self._spaces.values())))
+        if self._is_target_fickle or (self._sgd and self._sgd._is_target_fickle):
+            warnings.append(FICKLE_TARGET)
         common = replace(common, remarks=[*common.remarks, *warnings])
 
         if not plan.worst_case or self.experiment.task.is_training:
@@ -164,16 +173,19 @@ class StudyBuilder:
         self._repeat_target_run(space)
 
     def _repeat_target_run(self, space: SearchSpace) -> None:
-        """Give the method that has set the target loss that very run, if tuning has found only far slower ones.
+        """Try the schedule of the run that has set the target loss, if tuning has found only far slower ones.
 
-        The search has other seeds.  Where the loss is flat, they can need many times the budget to reach it.
+        The search has other seeds.  Where the loss is flat, they can need many times the budget to reach it.  Every
+        method gets this trial, or the first one would win by its luck alone.
         """
-        run = self.experiment.task.target_run
-        if run is None or run.method != self.experiment.entry.label or self.experiment.plan.schedule != LINEAR:
+        run, tuner = self.experiment.task.target_run, self._tuners[space.link]
+        if run is None or self.experiment.plan.schedule != LINEAR:
             return
         choice, tuned = self._best_on(space)
-        if space.seconds(choice, tuned.convergence.steps) > LUCKY * space.seconds(space.mildest, run.steps):
-            self._tuners[space.link].measure_again(space.mildest, run.gamma, run.steps, length=run.steps)
+        slowdown = space.seconds(choice, tuned.convergence.steps) / space.seconds(space.mildest, run.steps)
+        if slowdown > LUCKY and tuner.ends_at_target(space.mildest, run.gamma, run.steps):
+            tuner.measure_again(space.mildest, run.gamma, run.steps, length=run.steps)
+            self._is_target_fickle |= slowdown > FICKLE
 
     def _single_batch_space(self, space: SearchSpace) -> SearchSpace | None:
         """Return the space with one batch a gradient if the method is plain SGD.  It shows what more batches gain."""

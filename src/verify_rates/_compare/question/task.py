@@ -42,9 +42,8 @@ MUCH_DATA = 10**6  # stored entries
 
 
 class TargetRun(NamedTuple):
-    """The run whose last loss is the target: its method's label, its peak step size and its length."""
+    """The run whose last loss is the target: its peak step size and its length."""
 
-    method: str
     gamma: float
     steps: int
 

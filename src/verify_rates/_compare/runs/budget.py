@@ -34,4 +34,4 @@ def loss_within_budget(experiment: Experiment) -> tuple[float, TargetRun]:
             f"{experiment.entry.label} does not lower the loss in {steps} steps; "
             "put another method first, raise the budget, or name the loss."
         )
-    return loss, TargetRun(experiment.entry.label, gamma, steps)
+    return loss, TargetRun(gamma, steps)

@@ -95,6 +95,13 @@ class Tuner:
         self._store_if_faster(choice, tuned)
         return tuned
 
+    def ends_at_target(self, choice: Choice, gamma: float, length: int) -> bool:
+        """Return whether fresh seeds reach the target with this one schedule, up to rounding."""
+        runner, settings = self._runner_and_settings(choice)
+        runs = schedule_tuner.Schedules(runner, self._experiment.task, settings)
+        error = runs.mean_final_error(gamma, runs.round_up(length), fresh=True)
+        return error <= self._eps or math.isclose(error, self._eps)
+
     def record(self, choice: Choice, tuned: Tuned) -> Record:
         """Return the errors along the tuned run."""
         runner, _ = self._runner_and_settings(choice)
