@@ -116,9 +116,9 @@ class Panel(NamedTuple):
 GAP, DELTA, ZETA2 = r"$f(x)-f^\star$ after {}", r"$\delta={:g}$", r"$\zeta_\star^2={:g}$"
 PACE = "steps_per_efold"
 PANELS = (
-    Panel("dd_ef_sgd", "error feedback, delayed", "tau", r"staleness $\tau$", PACE, "steps a factor e", "delta", DELTA),
+    Panel("dd_ef_sgd", "error feedback, delayed", "tau", r"staleness $\tau$", PACE, "steps per e-fold", "delta", DELTA),
     Panel("local_sgd", "local SGD", "H", "local steps $H$", "upper", GAP.format("two rounds"), "zeta2_star", ZETA2),
-    Panel("co2", "CO2", "H", "local steps $H$", PACE, "rounds a factor e", "tau", r"$\tau={:g}$"),
+    Panel("co2", "CO2", "H", "local steps $H$", PACE, "rounds per e-fold", "tau", r"$\tau={:g}$"),
     Panel(
         "gossip_sgd",
         "decentralised SGD",

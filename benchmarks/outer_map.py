@@ -133,7 +133,7 @@ def figure() -> None:
     axes = made.subplots()
     made.colorbar(
         axes.contourf(rates, momenta, values, np.linspace(0.3, 1, 8), cmap="YlGnBu_r"),
-        label="factor a round (white: above 1)",
+        label="contraction per round (white: above 1)",
     )
     for name, pair in zip(("usual", "plain averaging"), NAMED, strict=False):
         axes.plot(*pair, "ko", clip_on=False)

@@ -102,7 +102,7 @@ def draw(entries: dict[str, Entry], path: Path) -> None:
     axes.set_yticks(range(len(shown)), labels, fontsize=8)
     axes.set(xscale="log", ylim=(-1, len(shown)), title="How loose is each theorem?")
     axes.set_xlabel(
-        "bound / worst case; 1 is exact\nMark: the example in the table. Bar: all checked parameters. "
+        "bound / worst case; 1 is exact\nMark: the example in the table. Bar: all checked parameters.\n"
         "*Stated from memory."
     )
     axes.xaxis.set_major_formatter("{x:g}")

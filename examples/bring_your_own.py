@@ -73,7 +73,7 @@ def virtual(s, w, h):
 RUNS = vr.product(problem={"name": "bowl"}, topology="kite", compressor=("window(k=3)", "window(k=12)"), N=(10, 50))
 SETTING = vr.Setting(compressor="contractive", shared_minimiser=True, per_worker=True)
 ABOUT = {"method": "ef_gossip", "measure": virtual, "lets": {"gamma": "delta/(4*L)"}, "setting": SETTING, "runs": RUNS}
-ABOUT["source"] = "measured with this toolkit"
+ABOUT["source"] = "found with this toolkit"
 CLAIMS = [
     vr.Claim("own.1", "The virtual average contracts.", bound="(1 - gamma*mu)**(2*N)*R2", **ABOUT),
     vr.Claim(

@@ -12,7 +12,7 @@ class State(NamedTuple):
 
 
 class Hyper(NamedTuple):
-    gamma: float  # step size
+    gamma: float  # learning rate
     beta: float = 0.5  # momentum
 
 
@@ -48,6 +48,6 @@ CLAIMS = [
             beta=0.9,
             N=200,
         ),
-        source="measured with this toolkit",
+        source="found with this toolkit",
     )
 ]

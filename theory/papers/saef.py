@@ -81,7 +81,7 @@ EXPERIMENT = Experiment(
         _race(
             "logistic regression",
             {"problem": LOGISTIC, "workers": 8, "bandwidth": "100Mbit/s"},
-            Varied("share", ("20%", "5%", "1%"), at="5%", label="share of the entries"),
+            Varied("share", ("20%", "5%", "1%"), at="5%", label="compression ratio"),
             "{share}",
         ),
     ),

@@ -76,7 +76,7 @@ EXPERIMENT = Experiment(
         Race(
             "the small language model",
             {"problem": "language(batch=32, shards=passages)", "bandwidth": "100Mbit/s"},
-            Varied("share", ("75%", "50%", "35%", "20%"), at="50%", label="share of the weights"),
+            Varied("share", ("75%", "50%", "35%", "20%"), at="50%", label="density of the mask"),
             method=Contender("SalientGrads", "salientgrads(H=5, compressor=topk:{share})"),
             baseline=Contender("FedAvg", "local_sgd(H=5)"),
             switched_off=Contender("A random mask", "salientgrads(H=5, compressor=randk:{share})"),

@@ -52,7 +52,7 @@ _DENSE = Contender("Dense SGD", "gd")
 EXPERIMENT = Experiment(
     headline=(
         "Top-k trains about as well as dense SGD while random-k does not, but selecting the entries is so slow that "
-        "top-k pays only on a narrow link."
+        "top-k helps only at low bandwidth."
     ),
     needs="a wide model and a slow selection",
     races=(
@@ -73,7 +73,7 @@ EXPERIMENT = Experiment(
     setting=(
         "The paper finds that the selection takes most of a step, but we lack its timings and its share. We assume 20 "
         "ms, which is twice the time of a batch, and send 1 % of the entries. So the bandwidth at which top-k starts "
-        "to pay rests on this assumption, and only the numbers of steps are measured. Random-k has error feedback "
+        "to help rests on this assumption, and only the numbers of steps come from runs. Random-k has error feedback "
         "too, and selects for free. The target is the loss that dense SGD reaches in about 512 steps."
     ),
     finding=(

@@ -105,7 +105,7 @@ def _draw_ratios(axes: Any, claims: Mapping[str, Data], plots: Any) -> dict[str,
             (drawn,) = axes.plot(x, y, mark, markersize=3.4, markeredgewidth=0.9, alpha=0.85, clip_on=False, **look)
             if not p["refutes"]:
                 seen.setdefault(label, drawn)
-    axes.set(xscale="log", xlim=RANGE, ylim=(len(claims) - 0.4, -0.6), xlabel="measured / bound")
+    axes.set(xscale="log", xlim=RANGE, ylim=(len(claims) - 0.4, -0.6), xlabel="observed value / bound")
     if seen or any(p["ratio"] is not None for claim in claims.values() for p in claim["checks"]):
         axes.axvline(1.0, color=plots.BLACK, linewidth=0.8, zorder=0)
     else:
