@@ -204,7 +204,7 @@ def _explain_best_cell(panel: Panel) -> Iterator[str]:
     best, tied = panel.best, panel.tied_for_first(panel.best)
     parts = [describe_settings(panel.leader(best), [panel.points[best]], known=panel.cells[best])]
     if best != tied[0]:
-        parts.append(f"the least staleness and compression of {len(tied)} tied cells")
+        parts.append(f"the settings nearest to plain SGD of {len(tied)} tied cells")
     if any(parts):
         yield f"The best cell has {', and '.join(filter(None, parts))}"
 
