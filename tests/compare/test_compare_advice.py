@@ -121,7 +121,7 @@ def test_a_method_that_the_optimiser_refuses_gets_no_call():
 @pytest.mark.parametrize(("method", "has_16_bits"), [("gd", True), ("local_sgd(H=2)", False)])
 def test_the_call_sends_the_16_bits_that_were_priced_or_says_that_it_cannot(method, has_16_bits):
     answer = said(vr.compare(method, problem=EASY, size="350M:bf16", **QUICK))
-    assert ("wire_dtype=torch.bfloat16" in answer) == has_16_bits != ("2 times the bytes" in answer)
+    assert ("wire_dtype=torch.bfloat16" in answer) == has_16_bits != ("sends float32" in answer)
 
 
 @pytest.mark.exhaustive
@@ -132,8 +132,24 @@ def test_a_method_reaches_its_own_loss_within_the_budget():
     assert point.tuned_steps <= 1.25 * 260
 
 
-def test_compressed_messages_are_not_promised_in_16_bits():
-    assert "up to 2 times the bytes" in said(vr.compare("ef_sgd", problem=EASY, size="350M:bf16", delta=1, **QUICK))
+REGIONS = "hierarchical(per_node=2, local_latency=0.1ms, local_bandwidth=25Gbit/s)"
+
+
+@pytest.mark.parametrize(
+    ("method", "options", "price"),
+    [
+        ("local_sgd(H=2)", {"collective": "direct"}, "up to 8 s"),  # 1 + (1.5 * 8 + 2)/2
+        ("local_sgd(H=2)", {"collective": REGIONS}, "up to 10 s"),  # 1 + (2 * 8 + 2)/2
+        ("fedavg(H=2)", {"collective": REGIONS, "latency": "1ms"}, "5 s"),  # 1 + 2 * 4/2
+        ("ef_sgd", {"collective": "direct", "delta": 0.5}, "up to 15 s"),  # 1 + 1.5 * 8 + 2
+        ("ef_sgd", {"collective": "direct", "delta": 0.0625}, None),  # packed values are priced in float32
+    ],
+)
+def test_the_call_is_priced_in_the_bits_that_it_sends(method, options, price):
+    """A vector takes 4 s in 16 bits, and 8 s in float32."""
+    answer = said(vr.compare(method, problem=EASY, size="250M:bf16", compute="1s", **QUICK | options))
+    assert f"but {price} with" in answer if price else "float32" not in answer
+    assert ("over to a model of this size" in answer) == (price is None)
 
 
 @pytest.mark.parametrize(("topology", "has_call"), [("ring", True), ("one_peer", False)])

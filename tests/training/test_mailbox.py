@@ -1,15 +1,19 @@
 """Faults on real processes: every rank gets an error that names the cause, and none hangs."""
 
+import math
 import os
 import signal
 import time
+from types import SimpleNamespace
 
 import pytest
 import torch
 import torch.distributed as dist
-from ranks import delayed_top_k, loss_of, network, on_ranks, train, weights
+from ranks import PATIENCE, delayed_top_k, loss_of, network, on_ranks, train, weights
+from waiting import wait_until
 
 import verify_rates as vr
+from verify_rates._training import mailbox as mailbox_module
 
 pytestmark = pytest.mark.slow
 
@@ -21,20 +25,47 @@ def assert_all_say(words, job, n=3, lost=()):
         assert words in error
 
 
+def hasten_silence(mailbox, peer):
+    """Double this peer's silence at each poll.  The others keep their long timeout, however slow they are."""
+    count = mailbox._count_silence
+
+    def count_faster(seconds):
+        mailbox.channels[peer].silence *= 2
+        count(seconds)
+
+    mailbox._count_silence = count_faster
+
+
 @COLLECTIVES
 @pytest.mark.parametrize(("fate", "words"), [(signal.SIGKILL, "rank 1 is lost"), (signal.SIGSTOP, "from rank 1 for")])
 def test_a_dead_or_silent_rank_is_named(fate, words, collective):
     def job(rank):
         model = network()
         opt = vr.torch_optimizer("gd", model.parameters(), {"lr": 0.1}, collective=collective)
-        train(model, opt, [rank], range(2))
-        opt._mailbox.timeout = 5  # only now, since a busy machine may take long to start
-        train(model, opt, [rank], range(2))
+        train(model, opt, [rank], range(4))
         if rank == 1:
             os.kill(os.getpid(), fate)
+        if fate == signal.SIGSTOP:
+            hasten_silence(opt._mailbox, peer=1)
         train(model, opt, [rank], range(9))
 
     assert_all_say(words, job, lost=[1])
+
+
+def test_a_rank_that_waits_sends_heartbeats():
+    """Rank 1 waits until rank 0 has heard it twice, since the first frame may be its message."""
+
+    def job(rank):
+        mailbox = mailbox_module.Mailbox(timeout=PATIENCE)
+        if rank == 0:
+            for _ in range(2):
+                mailbox.channels[1].silence = 1.0
+                wait_until(lambda: mailbox.channels[1].silence == 0)
+        else:
+            mailbox_module.HEARTBEATS = math.inf  # one at each poll, in this process only
+        return list(mailbox.collect(mailbox.begin([(1 - rank, mailbox_module.NOTHING)], [1 - rank])))
+
+    assert on_ranks(2, job) == [[1], [0]]
 
 
 def test_a_common_pause_is_no_fault():
@@ -42,8 +73,8 @@ def test_a_common_pause_is_no_fault():
         model = network()
         opt = delayed_top_k(model)
         train(model, opt, [rank], range(3))
-        opt._mailbox.timeout = 4
-        time.sleep(5)
+        pause = 2 * opt._mailbox.timeout
+        mailbox_module.time = SimpleNamespace(monotonic=lambda: time.monotonic() + pause)  # in this process only
         dist.barrier()
         train(model, opt, [rank], range(5))
         opt.finish()

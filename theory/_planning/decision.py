@@ -174,7 +174,7 @@ def decide(
     shares = utilisation(network, grid["H"], may_overlap=any(grid["tau"]), least_batches=tried[0], places=names)
     if early:
         early(shares)
-    ending = next_step(network, shares.advice) if shares.advice else None
+    ending = next_step(network, shares.advice, tried[0], may_overlap=any(grid["tau"])) if shares.advice else None
     name = problem if isinstance(problem, str) else problem.name
     inputs = _inputs(task, name, network, places, grid)
     inputs["B"] = list(tried)

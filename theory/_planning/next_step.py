@@ -9,7 +9,7 @@ from __future__ import annotations
 import json
 import math
 import shlex
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cache
 
@@ -46,15 +46,17 @@ class NextStep:
     real_prices : a sentence on what the advice costs on real exchanges; empty if that is about the same.
     command : the ``compare`` command that picks the method.
     optimizer : the call of ``torch_optimizer``.
+    changes : why that call has another H or other bits than the advice; empty if it has the same.
     """
 
     real_prices: str
     command: str
     optimizer: str
+    changes: str = ""
 
 
-def next_step(network: Network, advice: Advice) -> NextStep:
-    """For the advice on this network."""
+def next_step(network: Network, advice: Advice, accumulate: int, *, may_overlap: bool) -> NextStep:
+    """For the advice on this network.  The user's loop averages ``accumulate`` batches for each gradient."""
     entries = entries_of(network._priced.given["size"])
     size = f"{_count(entries)}:{FORMATS[HALF if min(advice.bits, network.bits) <= HALF else 2 * HALF]}"
     priced = network._priced.replace(size=size, collective=network.collective)
@@ -68,11 +70,26 @@ def next_step(network: Network, advice: Advice) -> NextStep:
     has_table = any(np.ndim(priced.given[name]) for name in ("latency", "bandwidth"))
     collective = DIRECT if has_table or network.collective == USUAL_COLLECTIVE else network.collective
     compared = priced.replace(**network.slowest_link._asdict(), collective=collective)
+    hyper, compressor = _busy_diloco(priced.on_transport(DIRECT), advice, quantiser)
+    H = math.ceil(hyper["H"] / accumulate)
+    bits = advice.bits if compressor else 8 * units.number_bytes(size)
     return NextStep(
         priced.on_real_exchanges(price, "As advised, a batch"),
-        _command(compared, advice, quantiser),
-        _optimizer(size, *_busy_diloco(priced.on_transport(DIRECT), advice, quantiser)),
+        _command(compared, advice, quantiser, accumulate, may_overlap),
+        _optimizer(size, hyper | {"H": H}, compressor),
+        " ".join(_explain_changes(priced, advice, H, accumulate, bits)),
     )
+
+
+def _explain_changes(network: prices.Network, advice: Advice, H: int, accumulate: int, bits: int) -> Iterator[str]:
+    needs = [f"{H * accumulate} batches a round, not {advice.batches}"] if H * accumulate != advice.batches else []
+    if bits != advice.bits:
+        needs.append(f"{bits} bits")
+    if needs:
+        cause = f"has no {advice.bits}-bit all-reduce" if advice.bits < HALF else "has another exchange"
+        yield f"torch_optimizer {'ignores regions' if network.region > 1 else cause}, so it needs {', and '.join(needs)}."
+    if accumulate > 1:
+        yield f"In training, each step averages {accumulate} batches."
 
 
 def _count(entries: int) -> str:
@@ -104,11 +121,11 @@ def _busy_diloco(network: prices.Network, advice: Advice, quantiser: str | None)
     return hyper | ({"compressed": 1} if compressor else {}), compressor
 
 
-def _command(network: prices.Network, advice: Advice, quantiser: str | None) -> str:
+def _command(network: prices.Network, advice: Advice, quantiser: str | None, accumulate: int, may_overlap: bool) -> str:
     hyper, compressor = _busy_diloco(network, advice, quantiser)
     whole = _busy_diloco(network, advice, None)[0] if compressor else hyper  # CO2 does not compress
     given = network.given
-    batches = min(MOST_BATCHES, math.ceil(hyper["H"] / MOST_LOCAL_STEPS))
+    batches = min(MOST_BATCHES, max(accumulate, math.ceil(hyper["H"] / MOST_LOCAL_STEPS)))
     H = min(MOST_LOCAL_STEPS, math.ceil(hyper["H"] / batches))
     settings = {**hyper, "H": H, **({"compressor": compressor} if compressor else {})}
     diloco = ",".join(f"{name}={value}" for name, value in settings.items())
@@ -124,11 +141,12 @@ def _command(network: prices.Network, advice: Advice, quantiser: str | None) -> 
         "bandwidth": units.with_prefix(given["bandwidth"], "bit/s").replace(" ", ""),
         "collective": given["collective"],
     }
-    # DiLoCo takes local steps of AdamW, so CO2 gets Adam too.  The method of the line that trains must take part.
-    baseline = ["adam"] if _is_synchronous(hyper, compressor) else []
-    methods = map(shlex.quote, [*baseline, f"diloco({diloco})", f"co2_adam({co2})", "dd_ef_sgd"])
+    # DiLoCo takes local steps of AdamW, so CO2 gets Adam too.  The first method sets the target.
+    rivals = [f"co2_adam({co2})", "dd_ef_sgd"] if may_overlap else [f"co2_adam({co2},tau=0)", "ef_sgd"]
+    methods = [f"diloco({diloco})", *rivals]
+    methods = ["adam", *methods] if _is_synchronous(hyper | {"H": H}, compressor) else [*methods, "adam"]
     flags = [f"--{name} {shlex.quote(str(value))}" for name, value in options.items()]
-    return _in_lines(["verify-rates compare", *methods, *flags], ending=" \\")
+    return _in_lines(["verify-rates compare", *map(shlex.quote, methods), *flags], ending=" \\")
 
 
 def _is_synchronous(hyper: dict[str, float], compressor: str | None) -> bool:

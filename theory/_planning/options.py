@@ -62,7 +62,7 @@ PLAIN_NAMES = {
 BUILT_IN = frozenset(PLAIN_NAMES)  # they join every plan
 WITH_OUTER_OPTIMISER = frozenset({"local_sgd", "diloco", "streaming_diloco", "outer_nesterov", "muloco"})
 UNKNOWN_STEPS = "Nothing here says how many steps a neural network needs"
-TO_TRAIN = "To train (H suits this optimiser on any model of this size and speed; lr does not carry over):"
+TO_TRAIN = "Or train now (H suits this optimiser on any model of this size and speed; lr does not carry over):"
 
 Inputs = TypedDict(
     "Inputs",
@@ -364,11 +364,14 @@ class Decision(Told):
     def _endings(self, step: NextStep) -> Iterator[list[str]]:
         """The next step, in ever fewer lines."""
         caveats = [wrapped(caveat, later="  ") for caveat in (*self._notes(), step.real_prices) if caveat]
-        compare = [f"{UNKNOWN_STEPS}. Runs on a small one can pick the method:", indent(step.command, "  ")]
+        changes = [wrapped(step.changes, later="  ")] if step.changes else []
+        compare = [*changes, f"{UNKNOWN_STEPS}. Runs on a small one can pick the method:", indent(step.command, "  ")]
         train = [TO_TRAIN, indent(step.optimizer, "  ")]
         yield [*caveats, *self._on_overlap(), *compare, *train, IN_THE_DETAILS]
         yield [*caveats, *self._on_overlap(), *compare, *train]
         yield [*caveats, *compare, *train]
+        if step.changes and step.real_prices:  # both say that real training differs, so one can go
+            yield [*caveats[:-1], *compare, *train]
         yield [*caveats, *compare]
 
     def _ranking(self, most: int) -> Iterator[str]:

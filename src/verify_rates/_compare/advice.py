@@ -6,6 +6,7 @@ They need the winner's ``Experiment``, which a stored comparison lacks.  So they
 from __future__ import annotations
 
 import json
+import math
 from collections.abc import Iterator, Sequence
 
 from verify_rates._compare.answer.comparison import Comparison
@@ -13,6 +14,7 @@ from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.tuned_values import tuned_values
 from verify_rates._compare.answer.winners import tied
+from verify_rates._compare.number_formats import format_number
 from verify_rates._compare.question.axes import Link
 from verify_rates._compare.question.entries import DELAY
 from verify_rates._compare.question.plan import CONSTANT
@@ -29,6 +31,7 @@ from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.method import _is_built_in, _taken_names
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._notation import units
+from verify_rates.theory._time_complexity.step_price import OTHER_PRICE
 
 ON_ONE_NETWORK = "Next, compare on one network, for the prices of real exchanges and a call of vr.torch_optimizer."
 
@@ -49,7 +52,7 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
     """Write the lines for the settings of a study that has this one network."""
     settings, batches, gamma = tuned_values(study, study.points[0])
     choice = Choice({**settings, BATCHES: batches})
-    sentences = [prices] if (prices := experiment.costs.on_real_exchanges(link, choice)) else []
+    sentences = []
     if batches >= experiment.task.full_pass > 1:
         sentences.append(
             f"Here {batches} batches are all of a worker's data and have no noise, unlike in large training."
@@ -58,22 +61,39 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
     hyper = method.hypers(gamma=gamma, **hyper_parameters(experiment.complete(choice)))
     if reason := _why_no_optimiser(experiment, hyper):
         sentences.append(f"{study.title} has no call of vr.torch_optimizer: {reason}.")
-        call = []
+        prices, call = experiment.costs.on_real_exchanges(link, choice), []
     else:
         arguments = list(_list_arguments(experiment, choice, gamma))
         priced_bits = 8 * units.number_bytes(experiment.plan.network["size"])
-        if priced_bits == 16 and not sends_weights(method, hyper):
+        has_bfloat16 = priced_bits == 16 and not sends_weights(method, hyper)
+        if has_bfloat16:
             arguments.append("wire_dtype=torch.bfloat16")
-            if "compress" in experiment.entry.operations:
-                sentences.append(
-                    "The optimiser's compressor works in float32: up to 2 times the bytes that were priced."
-                )
-        elif priced_bits < 32:
-            sentences.append(f"The optimiser sends float32 here, {32 // priced_bits} times the bytes that were priced.")
+        sends_more_bits = priced_bits < 32 and (not has_bfloat16 or "compress" in experiment.entry.operations)
+        prices, is_slower = _price_call(experiment, link, choice, sends_more_bits)
         sentences += _warn_of_call(experiment, link, choice)
-        sentences.append(_introduce_call(experiment, choice, study.problem if names_problem else ""))
+        sentences.append(_introduce_call(experiment, choice, study.problem if names_problem else "", is_slower))
         call = _wrap_call(arguments)
-    return [*"\n".join(wrapped(sentence, later="  ") for sentence in sentences).splitlines(), *call]
+    text = "\n".join(wrapped(sentence, later="  ") for sentence in (prices, *sentences) if sentence)
+    return [*text.splitlines(), *call]
+
+
+def _price_call(experiment: Experiment, link: Link, choice: Choice, sends_more_bits: bool) -> tuple[str, bool]:
+    """Return a sentence on the real price of a step, if one is needed, and whether the call is slower than priced."""
+    costs = experiment.costs
+    priced, real = (
+        costs.seconds_per_step(link, choice),
+        costs.seconds_in_training(link, choice, in_float32=sends_more_bits),
+    )
+    is_slower = real > OTHER_PRICE * priced
+    if sends_more_bits and math.isnan(real):
+        return "The call below sends float32, so it may send more bytes than were priced.", False
+    if sends_more_bits and is_slower:  # "up to", since a method that compresses may send other vectors in 16 bits
+        regions = " and does not add within a region first" if costs.network(link).region > 1 else ""
+        return (
+            f"A step takes {format_number(priced)} s here, but up to {format_number(real)} s with the call below, "
+            f"which sends float32{regions}."
+        ), True
+    return costs.on_real_exchanges(link, choice), is_slower
 
 
 def _why_no_optimiser(experiment: Experiment, hyper: Hyper) -> str:
@@ -101,7 +121,7 @@ def _warn_of_call(experiment: Experiment, link: Link, choice: Choice) -> Iterato
             yield f"The problem is too small for delta = {asked:.3g}, so the runs have used {choice[DELTA]:.3g}."
 
 
-def _introduce_call(experiment: Experiment, choice: Choice, problem: str) -> str:
+def _introduce_call(experiment: Experiment, choice: Choice, problem: str, is_slower: bool) -> str:
     """Say what the training loop must add, and which settings carry over to another model."""
     sentence = f"Next, train as tuned for {problem}" if problem else "Next, train with the call below"
     if choice[BATCHES] > 1:
@@ -112,6 +132,11 @@ def _introduce_call(experiment: Experiment, choice: Choice, problem: str) -> str
     names = [name for name in (experiment.entry.round_length, DELAY, DELTA) if name and name in choice]
     if not names:
         return f"{sentence}. The learning rate gamma does not carry over to another model, so tune it again."
+    if is_slower:
+        return (
+            f"{sentence}. Its exchange is slower than the one priced here, so choose {join_with_and(names)} again. "
+            "The learning rate gamma does not carry over either."
+        )
     carry = f"{join_with_and(names)} {'carries' if len(names) == 1 else 'carry'}"
     return (
         f"{sentence}. As a start, {carry} over to a model of this size and speed. "

@@ -41,6 +41,9 @@ def test_the_next_step_is_accepted_and_keeps_the_workers_busy(changes):
     method, hyper, options = arguments_of(plan.next_step.optimizer)
     compressor = options.get("compressor")
     assert bool(compressor) == (changes.get("n") == 3) == ("wire_dtype" not in options)
+    assert (
+        ("has no 8-bit all-reduce" in str(plan)) == bool(plan.next_step.changes) == (plan.utilisation.advice.bits == 8)
+    )
     line = vr.timeline(method, hyper, compressor=compressor, collective="direct", **NETWORK | changes)
     assert line.seconds_per_step == pytest.approx(0.6, rel=1e-9 if hyper.get("tau") else 0.1)
     x = torch.ones(4, requires_grad=True)
@@ -51,7 +54,7 @@ def test_the_next_step_is_accepted_and_keeps_the_workers_busy(changes):
 
     words = shlex.split(plan.next_step.command.replace("\\\n", ""))[2:]
     compared = [read_entry(spec).method.name for spec in words[: words.index("--problem")]]
-    assert compared[0] == method and compared[-3:] == ["diloco", "co2_adam", "dd_ef_sgd"]
+    assert compared[0] == method and sorted(compared) == ["adam", "co2_adam", "dd_ef_sgd", "diloco"]
     assert compare.make_context("compare", words).params["collective"] == "direct"
 
 
@@ -62,6 +65,18 @@ def test_regions_count_in_every_row_and_for_the_optimiser():
     assert hidden == {"16 bits": 10, "8 bits": 6, "4 bits": 3, "top 10%": 10}
     assert arguments_of(plan.next_step.optimizer)[1]["H"] == 38
     assert "2.24 s with torch_optimizer" in str(plan)
+    assert "ignores regions, so it needs 38 batches a round, not 10." in str(plan)
+
+
+def test_the_comparison_has_no_overlap_if_the_plan_forbids_it():
+    command = vr.plan(**NETWORK, over={"tau": [0]}).next_step.command
+    assert command.count("tau=0") == 2 and "dd_ef_sgd" not in command
+
+
+def test_the_next_step_keeps_the_users_gradient_accumulation():
+    plan = vr.plan(**NETWORK, accumulate=4)
+    assert plan.utilisation.advice.batches == 20 and arguments_of(plan.next_step.optimizer)[1]["H"] == 5
+    assert all(words in str(plan) for words in ("diloco(H=5,", "--accumulate 4", "each step averages 4 batches"))
 
 
 def test_a_real_exchange_prices_every_row_and_says_when_compression_helps():

@@ -16,6 +16,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from contextlib import suppress
 from functools import cache
 from typing import NamedTuple
 
@@ -42,7 +43,7 @@ from verify_rates.theory._timeline.symbolic_timeline import entries_of
 from verify_rates.theory._timeline.tasks.message_sizes import matrix_notes
 from verify_rates.theory._timeline.tasks.periods import SOME_STEP
 from verify_rates.theory._timeline.traffic import _down, _graph, message_of, traffic
-from verify_rates.theory._timeline.transports import TRANSPORTS
+from verify_rates.theory._timeline.transports import DIRECT, GLOO, TRANSPORTS
 from verify_rates.theory._timeline.warm_up import WarmUp, messages_by_step, warm_up_of
 
 
@@ -122,12 +123,27 @@ class Costs:
 
     def on_real_exchanges(self, link: Link, choice: Choice) -> str:
         """Return a sentence on what a step costs in real training, if that differs by a quarter; or an empty text."""
-        has_one_price = type(self) is Costs  # unlike a step on a trace, or an asynchronous one
-        if not has_one_price or math.isinf(self.seconds_per_step(link, choice)):
+        if not self._has_one_price(link, choice):
             return ""
         settings = self._without_warm_up(self._with_measured_delta(choice))
         network = self.network(link, batches_of(choice))
-        return network.on_real_exchanges(lambda one: one.seconds_per_step(self._method, settings))
+        subject = f"A step of {self._method.name}"
+        return network.on_real_exchanges(lambda one: one.seconds_per_step(self._method, settings), subject)
+
+    def seconds_in_training(self, link: Link, choice: Choice, *, in_float32: bool) -> float:
+        """Return the seconds of a late step of ``torch_optimizer``; nan if they are unknown."""
+        if self._has_one_price(link, choice):
+            network = self.network(link, batches_of(choice))
+            if in_float32:
+                network = network.replace(size=units.FLOAT_BYTES * entries_of(network.given["size"]))
+            with suppress(UsageError, Unsupported):  # as for one worker
+                network = network.on_transport(GLOO if network.given.get("collective") == GLOO else DIRECT)
+                return network.seconds_per_step(self._method, self._without_warm_up(self._with_measured_delta(choice)))
+        return math.nan
+
+    def _has_one_price(self, link: Link, choice: Choice) -> bool:
+        """A step on a trace has none, and neither has an asynchronous one."""
+        return type(self) is Costs and math.isfinite(self.seconds_per_step(link, choice))
 
     def message_caveat(self, choice: Choice) -> str:
         """Return a sentence if its messages save far less time than their name suggests; or an empty text."""
