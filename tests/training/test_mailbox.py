@@ -73,8 +73,11 @@ def test_a_common_pause_is_no_fault():
         model = network()
         opt = delayed_top_k(model)
         train(model, opt, [rank], range(3))
+        opt.state_dict()  # it waits for the messages under way
         pause = 2 * opt._mailbox.timeout
         mailbox_module.time = SimpleNamespace(monotonic=lambda: time.monotonic() + pause)  # in this process only
+        if rank == 0:  # it waits for one poll, in which rank 1 is still silent
+            opt._mailbox.wait(iter([False, True]).__next__)
         dist.barrier()
         train(model, opt, [rank], range(5))
         opt.finish()

@@ -87,7 +87,9 @@ def _explain_changes(network: prices.Network, advice: Advice, H: int, accumulate
         needs.append(f"{bits} bits")
     if needs:
         cause = f"has no {advice.bits}-bit all-reduce" if advice.bits < HALF else "has another exchange"
-        yield f"torch_optimizer {'ignores regions' if network.region > 1 else cause}, so it needs {', and '.join(needs)}."
+        if network.region > 1:
+            cause = "ignores regions"
+        yield f"torch_optimizer {cause}, so it needs {', and '.join(needs)}."
     if accumulate > 1:
         yield f"In training, each step averages {accumulate} batches."
 
