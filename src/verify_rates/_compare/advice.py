@@ -80,10 +80,8 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
 def _price_call(experiment: Experiment, link: Link, choice: Choice, sends_more_bits: bool) -> tuple[str, bool]:
     """Return a sentence on the real price of a step, if one is needed, and whether the call is slower than priced."""
     costs = experiment.costs
-    priced, real = (
-        costs.seconds_per_step(link, choice),
-        costs.seconds_in_training(link, choice, in_float32=sends_more_bits),
-    )
+    priced = costs.seconds_per_step(link, choice)
+    real = costs.seconds_in_training(link, choice, in_float32=sends_more_bits)
     is_slower = real > OTHER_PRICE * priced
     if sends_more_bits and math.isnan(real):
         return "The call below sends float32, so it may send more bytes than were priced.", False
@@ -133,10 +131,8 @@ def _introduce_call(experiment: Experiment, choice: Choice, problem: str, is_slo
     if not names:
         return f"{sentence}. The learning rate gamma does not carry over to another model, so tune it again."
     if is_slower:
-        return (
-            f"{sentence}. Its exchange is slower than the one priced here, so choose {join_with_and(names)} again. "
-            "The learning rate gamma does not carry over either."
-        )
+        settings = join_with_and([*names, "the learning rate gamma"])
+        return f"{sentence}. Its exchange is slower than the one priced here. On your model, tune {settings} again."
     carry = f"{join_with_and(names)} {'carries' if len(names) == 1 else 'carry'}"
     return (
         f"{sentence}. As a start, {carry} over to a model of this size and speed. "
