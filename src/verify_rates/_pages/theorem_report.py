@@ -24,7 +24,8 @@ def write_overview(answer: Answer, results: Sequence[StatementResult]) -> str:
             verdicts = "<br>".join(map(_write_verdict, here))
             rows.append(f"<tr><td>{verdicts}</td><td>{number}</td><td><code>{escape(line)}</code></td></tr>")
     assumed = "".join(f"<li><code>{escape(text)}</code></li>" for text in answer.assumptions)
-    review = f"<h2>For the review</h2><p>{escape(text)}</p>" if (text := write_review(answer)) else ""
+    paragraphs = "".join(f"<p>{escape(text)}</p>" for text in write_review(answer))
+    review = f"<h2>For the review</h2>{paragraphs}" if paragraphs else ""
     return (
         f"{review}<h2>The function <code>{escape(answer.theorem.name)}</code></h2>"
         f"<div class=wide><table class=listing>{''.join(rows)}</table></div>"

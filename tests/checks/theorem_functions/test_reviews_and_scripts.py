@@ -1,6 +1,7 @@
 """The paragraph, the figure and the script can go to the authors as they are."""
 
 import functools
+import html
 import subprocess
 import sys
 from dataclasses import dataclass
@@ -22,7 +23,8 @@ def last_result(function, seconds=0.2):
 
 
 def review_of(function, seconds=0.2):
-    paragraph = write_review(last_result(function, seconds)._answer)
+    paragraph, *note = write_review(last_result(function, seconds)._answer)
+    assert ("see the note below" in paragraph) == bool(note)
     assert 0 < len(paragraph.split()) <= 150
     return paragraph
 
@@ -59,6 +61,52 @@ def test_a_name_without_a_true_definition_is_not_used():
     assert "We assumed that, among other conditions, 0 < c <= 1." in paragraph
 
 
+def obscure_condition(let, power=2):
+    let.claim("it", let.real("eta", at_most=2**power), 1)
+
+
+def obscure_statement(let, power=2):
+    let.claim("it", let.real("eta", at_most=4) ** power, 1)
+
+
+def crowded(let):
+    for k in range(60):
+        let.real(f"a{k}")
+    let.claim("it", let.real("eta", at_most=4), 1)
+
+
+@pytest.mark.parametrize(
+    ("function", "formulas"),
+    [
+        (obscure_condition, "<= 1. Assumed: eta <= 2^power."),
+        (obscure_statement, "^power <= 1. Assumed: eta <= 4."),
+        (crowded, "<= 1. Assumed: eta <= 4."),
+        (lambda let: let.claim("it".upper(), let.real("eta", at_most=4), 1), "of that code. Assumed: eta <= 4."),
+    ],
+)
+def test_a_note_has_the_statement_and_conditions_that_the_paragraph_lacks(function, formulas, tmp_path):
+    report = vr.check([vr.theorem(function, seconds=0.2)], jobs=1)
+    paragraph, note = write_review(report.results[0]._answer)
+    assert "see the note below" in paragraph and len(paragraph.split()) <= 150
+    assert note.endswith(formulas) and note in " ".join(report.details().split())
+    vr.write_html(report, tmp_path / "report.html")
+    assert html.escape(note) in (tmp_path / "report.html").read_text(encoding="utf-8")
+
+
+def test_a_whole_paragraph_has_no_note():
+    paragraph = review_of(lambda let: let.claim("it", let.real("eta", at_most=4), 1))
+    assert "We took it to say eta <= 1. We assumed that eta <= 4." in paragraph and "note" not in paragraph
+
+
+def test_growth_is_asserted_only_of_the_runs():
+    """With the step size 1/(10,000 L), a true O(1/T) has such a family.  Its constant ends near 5,000."""
+    answer = last_result(lambda let: let.order("it", let.sample(2), let.integer("T"), over="T"))._answer
+    answer.focus.growth = Growth([{"L": 1, "T": 128}, {"L": 1, "T": 256, "delay[255]": 1}], [238, 491], False)
+    paragraph = write_review(answer)[0]
+    assert "may be false" in paragraph and "could level off" in paragraph and "among other values, L = 1" in paragraph
+    assert "as far as we ran" in answer.write_short() and "cannot tell whether it levels off" in answer.write_short()
+
+
 def test_a_large_example_is_said_to_be_cut():
     def large(let):
         let.claim("it", sq(let.vector("x", 200)) + sum(let.real(f"a{k}") for k in range(60)), 0)
@@ -73,7 +121,7 @@ def test_the_paragraph_gives_no_orders_to_the_reviewer():
 
     assert "look for" not in review_of(lambda let: let.claim("it", let.sample(2), 0.5))
     paragraph = review_of(wrong_order, seconds=2)
-    assert "ask whether" not in paragraph and "does not follow" in paragraph and "false" not in paragraph
+    assert "does not follow" in paragraph and "false" not in paragraph
 
 
 def test_the_figure_shows_the_parameter_that_grows():

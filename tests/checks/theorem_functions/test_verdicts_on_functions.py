@@ -262,7 +262,7 @@ def test_a_slip_at_one_step_is_told_from_a_fault_at_all_sizes():
         let.claim("fault", T + 1, T)
 
     slip, fault = checked(two_faults)
-    assert "found none with all sizes raised" in slip.counterexample and "Larger: at T = 4" in fault.counterexample
+    assert "but one may exist" in slip.counterexample and "Larger: at T = 4" in fault.counterexample
 
 
 def divides_by_zero(let):

@@ -37,7 +37,7 @@ def explain(finding: Finding) -> str:
     if finding.growth and finding.is_formula:
         return f"it does not follow from the bound on its left: {finding.growth.law}"
     if finding.growth:
-        return f"its hidden constant keeps growing, to {finding.growth.constants[-1]:.3g} so far"
+        return f"its hidden constant keeps growing as far as we ran, to {finding.growth.constants[-1]:.3g}"
     if finding.weakness:
         return finding.weakness
     number = f"{reached:.3g}" if reached == finding.needed.get(WHOLE, 0) else f"about {reached:.2g} in samples"
@@ -115,7 +115,7 @@ def describe_evidence(finding: Finding) -> dict[str, list[str]]:
         "With": write_choices({name: value for name, value in growth.values[0].items() if name not in moving}),
         "Constant": [
             f"at least {constants}" if growth.is_exact else f"about {constants}, from samples",
-            ONLY_THE_DERIVATION if finding.is_formula else "ask whether this could end, as after a slow start",
+            ONLY_THE_DERIVATION if finding.is_formula else "these runs cannot tell whether it levels off later",
         ],
     }
 
@@ -125,7 +125,7 @@ def _on_larger(finding: Finding, violation: Violation) -> list[str]:
         is_same = larger.sizes == violation.sizes
         return [] if is_same else [f"at {write_sizes(larger.sizes)}, {_compare(finding, larger.sides)}"]
     if finding.has_tried_larger:
-        return ["a short search found none with all sizes raised, so it may concern only small ones"]
+        return ["unknown: a short extra search confirmed no larger counterexample, but one may exist"]
     return []
 
 

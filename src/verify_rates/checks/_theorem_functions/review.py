@@ -1,4 +1,4 @@
-"""The paragraph for a review.  It speaks to the authors, and needs neither the code nor the tool."""
+"""The paragraph for a review.  It speaks to the authors.  A note below it has the formulas that it leaves out."""
 
 from __future__ import annotations
 
@@ -17,7 +17,8 @@ from verify_rates.checks._theorem_functions.search.findings import Finding
 
 MOST_WORDS = 150
 MOST_NAMED = 3  # further statements, or entries of a sequence
-OFFER = "We can share our code and the full example."
+OFFER = "We can share our code, with the algorithm and the full example."
+SEE_NOTE = "For the statement and conditions that we tested, see the note below."
 
 
 class Clause(NamedTuple):
@@ -29,20 +30,36 @@ class Clause(NamedTuple):
 
 
 def write_details(answer: Answer) -> str:
-    return paragraphs([answer.write_details()], [wrapped(write_review(answer))])
+    return paragraphs([answer.write_details()], *([wrapped(text)] for text in write_review(answer)))
 
 
-def write_review(answer: Answer) -> str:
-    """Return at most 150 words.  There are none if nothing looks false."""
+def write_review(answer: Answer) -> list[str]:
+    """Return a paragraph of at most 150 words, and its note if it needs one.  There is none if nothing looks false."""
     finding = answer.focus
     if not finding.is_flagged:
-        return ""
+        return []
     clauses = [*_list_evidence(finding), *_list_formulas(answer)]
     chosen: list[Clause] = []
     for clause in clauses:
         if clause.text and len(_compose(answer, [*chosen, clause], clauses).split()) <= MOST_WORDS:
             chosen.append(clause)
-    return _compose(answer, chosen, clauses)
+    paragraph = _compose(answer, chosen, clauses)
+    return [paragraph, _write_note(answer)] if _needs_note(chosen, clauses) else [paragraph]
+
+
+def _needs_note(chosen: list[Clause], clauses: list[Clause]) -> bool:
+    """We cannot tell which condition is at fault, so none may be missing."""
+    lacks_formula = any(one.sentence in ("statement", "assumption") and one not in chosen for one in clauses)
+    return lacks_formula or not any(one.sentence == "statement" for one in chosen)
+
+
+def _write_note(answer: Answer) -> str:
+    statement = answer.focus.statement
+    if not answer.listings:
+        return "Note: the statement and its conditions are only in our code."
+    formula = source.list_statements(answer.listings).get(statement.name, f"see line {statement.line} of that code")
+    conditions = "; ".join(answer.assumptions)
+    return f"Note, with names that our code defines. {statement.name}: {formula}. Assumed: {conditions}."
 
 
 def _compose(answer: Answer, chosen: list[Clause], clauses: list[Clause]) -> str:
@@ -62,8 +79,9 @@ def _compose(answer: Answer, chosen: list[Clause], clauses: list[Clause]) -> str
         write("family", "The ratio of the two sides is"),
         write("case", "Our example has", in_part=", among other values,"),
         f"We also have a counterexample to {join_with_and(others[:MOST_NAMED])}." if others else "",
+        SEE_NOTE if _needs_note(chosen, clauses) else "",
         "Does the paper assume more?",
-        OFFER if any(clause not in chosen for clause in clauses) else "",
+        OFFER,
     ]
     return " ".join(filter(None, sentences))
 
@@ -78,7 +96,7 @@ def _write_verdict(answer: Answer) -> str:
         return f"{opening} {name} {outcome}: {reason} ({violation.evidence.partition(', so ')[0]})."
     if finding.is_formula:
         return f"{opening} {name} does not follow from the explicit bound, though it may still be true."
-    return f"{opening} {name} looks false, though we have no proof: the constant hidden in its O(...) keeps growing."
+    return f"{opening} {name} may be false: the constant in its O(...) grew in our runs, but could level off later."
 
 
 def _list_evidence(finding: Finding) -> list[Clause]:
@@ -94,7 +112,8 @@ def _list_evidence(finding: Finding) -> list[Clause]:
     places = [f"{name} = {', '.join(write_value(case[name]) for case in growth.values)}" for name in shown]
     family = Clause("family", f"{ratios}{'' if growth.is_exact else ' (from samples)'} at {' and '.join(places)}")
     constant = _list_values({name: value for name, value in growth.values[0].items() if name not in moving})
-    return [family, *constant, *(Clause("case", "") for name in moving if name not in shown)]
+    added = growth.values[-1].keys() - growth.values[0].keys()  # such as the functions of further workers
+    return [family, *constant, *(Clause("case", "") for name in (*moving, *added) if name not in shown)]
 
 
 def _list_values(values: Mapping[str, object]) -> list[Clause]:
