@@ -35,6 +35,7 @@ from verify_rates.solvers._sums import require_names
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._tracing.time_dependence import MAX_PERIOD
 from verify_rates.solvers._user_errors import is_own, repeats
+from verify_rates.solvers._user_signatures import require_arguments
 from verify_rates.solvers._weighted_samples import refuse_drifting_controls, with_weighted_sample
 from verify_rates.solvers._worker_weights import has_weights, require_weighted_words
 from verify_rates.solvers.measures import MEASURES, get_measure
@@ -268,6 +269,8 @@ def _ages(delays: Delays, method: Method, h: NamedTuple, steps: int, problem: Or
         return ages
     _require_one_read(method, h, steps)
     require_memory(_BYTES_AN_ENTRY * rounds * problem.n, f"the ages of {rounds} rounds", "take fewer steps")
+    if callable(delays):
+        require_arguments("delays", delays, "seed", "rounds")
     return replace(ages, given=delays if callable(delays) else ages.checked_table(delays))
 
 
@@ -364,6 +367,7 @@ def _named(measure: str | Measure) -> tuple[str, Measure]:
         function = _measure_called(running[1])
         return f"running_mean({function.__name__})", function
     function = getattr(measure, "source", measure) if callable(measure) else _measure_called(measure)
+    require_arguments("a measure", function, "s", "w", "h")
     return function.__name__, function
 
 

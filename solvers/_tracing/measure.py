@@ -21,6 +21,7 @@ from verify_rates.solvers._tracing.program import Program, Script
 from verify_rates.solvers._tracing.side_effects import _current_line_is_ours
 from verify_rates.solvers._tracing.stand_ins import Vector, WrongKind, unboxed
 from verify_rates.solvers._tracing.tracer import EITHER, Signature, Tracer
+from verify_rates.solvers._user_signatures import require_arguments
 from verify_rates.solvers.words import Kind
 
 OF_SHARED = ("gap", "spread")
@@ -170,6 +171,7 @@ class TracedMeasure:
         program = _MeasureProgram(self.source, state, len(states), lambda: float(w.delta))
         paths = program.readable(h)
         if not paths:
+            require_arguments("a measure", self.source, "s", "w", "h")
             return self.source(s, w, h)
         fields = program.state(*(value for one in states for value in one)) if states else s
         doubts = ["" if doubt.startswith(MEANT) else doubt for doubt in _doubts(paths[0].graph)]

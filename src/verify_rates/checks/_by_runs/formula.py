@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from verify_rates.checks._base.verdicts import RTOL_RUN, Check
 from verify_rates.errors import UsageError
+from verify_rates.solvers._user_signatures import require_arguments
 from verify_rates.theory.claims import Claim, Point
 
 if TYPE_CHECKING:
@@ -18,7 +19,9 @@ if TYPE_CHECKING:
 def check_formula(claim: Claim, point: Point) -> Check:
     """Call the claim's own check at one point."""
     began = time.perf_counter()
-    answer = function_of(claim.check)(**point)
+    check = function_of(claim.check)
+    require_arguments("the check", check, *point, by_name=True)
+    answer = check(**point)
     witness = {
         "kind": "formula",
         "check": claim.check,
