@@ -11,6 +11,7 @@ from functools import cached_property
 
 import numpy as np
 
+from verify_rates._support.views import Printer
 from verify_rates.checks._attacks.default_points import on_faces
 from verify_rates.checks._attacks.faces.terms import testable_faces
 from verify_rates.checks._attacks.growth.comparison_claims import claim_of_theorem
@@ -26,7 +27,7 @@ from verify_rates.problems import get_problem
 from verify_rates.problems.base import Problem
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
-from verify_rates.theory._lyapunov.state_theorem.attack import STEADY, Attack, Trial
+from verify_rates.theory._lyapunov.state_theorem.attack import ROOM, STEADY, Attack, Trial
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
 from verify_rates.theory.claims import Claim, claims
 
@@ -147,6 +148,10 @@ class Case:
     def __repr__(self) -> str:
         return f"<{self.claim} at {shown(self.values) or 'extreme parameter values'}, by {self.by}>"
 
+    def _repr_pretty_(self, printer: Printer, cycle: bool) -> None:
+        """Without this, Hypothesis prints every field of a failing case."""
+        printer.text(repr(self))
+
 
 def cases(claim: str | Claim | RateFormula | Theorem, method: str | Method | None = None) -> st.SearchStrategy[Case]:
     """Points that meet the conditions of a claim, or of a proved theorem.
@@ -263,7 +268,8 @@ class _CornersOfTheorem:
         __tracebackhide__ = True
         worst = self._worst
         if worst and worst.ratio > 1 + STEADY:
-            raise AssertionError(f"the theorem fails on {worst}: the error is {worst.ratio:.3g} times its bound.")
+            factor = f"at least {ROOM}" if worst.ratio > ROOM else f"{worst.ratio:.4g}"  # its peak may come after k
+            raise AssertionError(f"the theorem fails on {worst}: the error is {factor} times its bound.")
         if self.of_claim and self.of_claim.applies:
             return self.of_claim.scout(point)
         assert worst is not None

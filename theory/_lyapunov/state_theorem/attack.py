@@ -61,7 +61,10 @@ Point = Mapping[str, float]
 
 
 class Trial(NamedTuple):
-    """The largest ratio of the measure to the bound on one instance, over the rounds and the sources of error."""
+    """The largest ratio of the measure to the bound on one instance, over the rounds and the sources of error.
+
+    ``k`` is the round of that ratio, or an earlier one in which the allowed ratio is already passed ``ROOM`` times.
+    """
 
     ratio: float
     point: Point

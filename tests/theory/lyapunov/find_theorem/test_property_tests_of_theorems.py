@@ -99,8 +99,9 @@ def test_a_theorem_passes_on_a_faithful_step():
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", [{"memory": 0}, {"power": 2}])
 def test_a_theorem_fails_on_a_faulty_step_in_the_first_case(fault):
-    with pytest.raises(AssertionError, match="times its bound"):
+    with pytest.raises(AssertionError, match=r"k = \d+: the error is at least 8 times its bound") as failure:
         counted_cases(cases(stored_theorem("ef_sgd.nonconvex"), error_feedback(**fault)), 1)
+    assert "case=<edited_feedback.bound at extreme" in "".join(failure.value.__notes__)
 
 
 @pytest.mark.slow
