@@ -86,3 +86,19 @@ def test_the_legend_gives_the_peak_of_a_warm_up():
     warm_up = [*np.linspace(0, 0.6, 5), *np.linspace(0.6, 0, 25)]
     *_, given = vr.guarantee(run(warm_up, "quadratic(sigma2=0.1)")).plot().axes[0].lines
     assert given.get_label().endswith("= 0 to 0.6 to 0")
+
+
+@pytest.mark.parametrize(("method", "hyper"), [("gd", {"gamma": 1.5}), ("local_sgd", {"gamma": 1.5, "H": 2})])
+def test_the_given_run_is_drawn_from_its_first_round(method, hyper):
+    task = (method, "quadratic(n=1, sigma2=1, mu=0.5)", hyper)
+    options = {"steps": 300, "seeds": [3, 5], "measures": ["distance", "grad_norm"], "engine": "numpy"}
+    answer = vr.guarantee(vr.simulate(*task, every=7, **options))
+    steps, errors = answer.plot().axes[0].lines[-1].get_data()
+    assert steps[1] == hyper.get("H", 1) and steps[-1] == 300
+    at_every_step = vr.simulate(*task, every=1, **options).values["distance"].mean(axis=0)
+    assert errors == pytest.approx(at_every_step[steps.astype(int)])
+
+
+def test_more_steps_are_no_remedy_for_a_floor_above_the_start():
+    answer = vr.guarantee(run(1.5, "quadratic(n=1, sigma2=1, mu=0.5)"))
+    assert answer.rate.floor > answer.mean[0] and answer.notes[0].endswith("; a smaller one may change that")

@@ -176,3 +176,10 @@ def test_the_growing_noise_covers_the_variance_of_every_worker(family, lam):
         gradients = A * np.where((family == "ridge") | (residuals * y[:, None] < 0), residuals, 0) + lam * x
         ratios.append(gradients.var(0) / 2 / (noise["sigma2"] + noise["noise_growth"] * gradients.mean(0) ** 2))
     assert (0.4 if lam == 0.5 else 0) < np.max(ratios) <= 1
+
+
+@pytest.mark.slow
+def test_the_text_has_the_expectation_beside_a_bound():
+    problem = "ridge(data=breast_cancer, n=2, lam=0.5, batch=16)"
+    answer = vr.guarantee(vr.simulate("gd", problem, {"gamma": 0.05}, steps=20, measures="distance", engine="numpy"))
+    assert answer.ok and f"exact expectation of distance: {answer.expected[-1]:.4g} at step 20" in str(answer)

@@ -28,6 +28,7 @@ SKIP_AFTER_FAILURE = 0.3  # of the learning rate: the next round value seldom ha
 MAX_WORK = 6e10  # entries of samples that the covered runs read: about ten seconds
 COMPILED_STEP, INTERPRETED_STEP = 5e4, 1e6  # the overhead of a step, in that unit
 ZOOM = 20  # the first part of a long run gets so many times denser records, for a logarithmic axis
+COARSE_RECORDS = 5  # of evenly spaced records, the first few lie far apart on such an axis
 
 
 def learning_rate_name(setup: Setup) -> str | None:
@@ -64,15 +65,26 @@ def long_runs(setup: Setup, like: History, proved: Rate, steps: int, every_step:
     period, measure = proved.steps_per_round, proved.statement["measure"]
     affordable = max(int(MAX_WORK / _work_of_step(setup, like, every_step)), period * max(1, proved.first_round))
     seeds = like.settings["trials"][: max(1, affordable // steps)]
-
-    def record(rounds: int) -> History:
-        stride = math.ceil(rounds / MAX_RECORDS)
-        every = 1 if every_step else period * stride
-        runs = repeated(setup, steps=rounds * period, measure=measure, every=every, seeds=seeds)
-        return runs if every_step or stride == 1 else _joined(record(rounds // ZOOM), runs)
-
     doing("running at the learning rate that the bound covers")
-    return record(min(steps, affordable) // period)
+    rounds = min(steps, affordable) // period
+    if every_step:
+        return repeated(setup, steps=rounds * period, measure=measure, every=1, seeds=seeds)
+    return _zoomed_runs(setup, proved, rounds, seeds)
+
+
+def with_early_records(history: History, setup: Setup, proved: Rate, steps: np.ndarray) -> History:
+    """Return the runs with records from their first round on.  Without, a logarithmic axis begins at ``steps[1]``."""
+    rounds = steps[steps > 0][:COARSE_RECORDS] // proved.steps_per_round
+    if not len(rounds) or rounds[0] <= 1:
+        return history
+    return _joined(_zoomed_runs(setup, proved, int(rounds[-1]), history.settings["trials"]), history)
+
+
+def _zoomed_runs(setup: Setup, proved: Rate, rounds: int, seeds: list[int]) -> History:
+    period, measure = proved.steps_per_round, proved.statement["measure"]
+    stride = math.ceil(rounds / MAX_RECORDS)
+    runs = repeated(setup, steps=rounds * period, measure=measure, every=period * stride, seeds=seeds)
+    return runs if stride == 1 else _joined(_zoomed_runs(setup, proved, rounds // ZOOM, seeds), runs)
 
 
 def _work_of_step(setup: Setup, like: History, every_step: bool) -> float:
@@ -97,5 +109,5 @@ def _joined(head: History, whole: History) -> History:
         steps=join(head.steps, whole.steps),
         rounds=join(head.rounds, whole.rounds),
         bits=join(head.bits, whole.bits),
-        values={name: join(head.values[name], values) for name, values in whole.values.items()},
+        values={name: join(values, whole.values[name]) for name, values in head.values.items()},
     )

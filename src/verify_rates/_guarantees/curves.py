@@ -147,10 +147,10 @@ class Guarantee(Told):
 
     def __str__(self) -> str:
         notes = [f"  {note}" for note in self.notes]
+        facts = [f"{name}: {text}" for name, text in self.facts()]
         if self.rate is None:
-            expectation = [f"{name}: {text}" for name, text in self.facts()]
-            return "\n".join([*expectation, "no guarantee for this run", f"  {self.why}", *notes])
-        return "\n".join([str(self.rate), *notes])
+            return "\n".join([*facts, "no guarantee for this run", f"  {self.why}", *notes])
+        return "\n".join([str(self.rate), *notes, *facts])
 
     __repr__ = __str__
 
@@ -396,7 +396,8 @@ def _remarks(setup: Setup, bound: np.ndarray, runs: np.ndarray, unresolved: np.n
     if getattr(setup.topology, "random", False):
         yield "the graphs are drawn at random, so the bound holds in expectation over them too"
     if _stays_above_start(bound, runs):
-        yield "the bound stays above the start of the run; a smaller learning rate or more steps may change that"
+        remedy = "a smaller one" if (proved.floor or 0) >= runs[:, 0].mean() else "another one or more steps"
+        yield f"at the given learning rate, the bound stays above the start of the run; {remedy} may change that"
     if unresolved.any():
         yield "the curve of the bound ends where rounding hides the run"
 

@@ -223,9 +223,13 @@ def _draw_two_learning_rates(axes: Axes, given: History, covered: Guarantee, x: 
     axes.plot(*_whole_bound(covered, places), color=of_bound, lw=1.8, label=f"{_bound_label(x)}, {covered_rate}")
     _draw_spread(axes, places, covered.runs, of_covered, covered_rate)
 
-    given, steps, runs = curves._errors(given, given.setup.as_it_ran(), covered.measure, covered.rate)
+    setup = given.setup.as_it_ran()
+    given, steps, _ = curves._errors(given, setup, covered.measure, covered.rate)
+    has_diverged = given.growing.any()
+    given = covered_run.with_early_records(given, setup, covered.rate, steps)
+    given, steps, runs = curves._errors(given, setup, covered.measure, covered.rate)
     ceiling = ROOM_ABOVE_START * runs[:, 0].mean()
-    if given.growing.any():  # the other curves would look flat
+    if has_diverged:  # the other curves would look flat
         runs = np.where(runs > ceiling, np.nan, runs)
         given_rate += " (diverged)"
     _draw_spread(axes, np.interp(steps, given.steps, positions(given, x, network)), runs, of_given, given_rate)

@@ -196,9 +196,6 @@ def _axis(x: str | None, network: dict[str, object], plot: str | None) -> tuple[
 def _print_answer(history: History, proved: Guarantee | None) -> None:
     if proved:
         click.echo(in_shell(str(proved)))
-        if proved.ok:
-            click.echo()
-            print_facts(dict(proved.facts()))
     else:
         click.echo(history.summary)
     click.echo()
