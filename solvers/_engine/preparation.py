@@ -20,6 +20,7 @@ from numpy.typing import ArrayLike
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import require_memory
+from verify_rates._support.signatures import require_arguments
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
 from verify_rates.solvers._engine.arrays import measure, state_of, world_of
 from verify_rates.solvers._engine.plan import Measure, Plan, generators
@@ -35,7 +36,6 @@ from verify_rates.solvers._sums import require_names
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._tracing.time_dependence import MAX_PERIOD
 from verify_rates.solvers._user_errors import is_own, repeats
-from verify_rates.solvers._user_signatures import require_arguments
 from verify_rates.solvers._weighted_samples import refuse_drifting_controls, with_weighted_sample
 from verify_rates.solvers._worker_weights import has_weights, require_weighted_words
 from verify_rates.solvers.measures import MEASURES, get_measure

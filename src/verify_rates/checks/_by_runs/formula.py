@@ -7,9 +7,9 @@ import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from verify_rates._support.signatures import require_arguments
 from verify_rates.checks._base.verdicts import RTOL_RUN, Check
 from verify_rates.errors import UsageError
-from verify_rates.solvers._user_signatures import require_arguments
 from verify_rates.theory.claims import Claim, Point
 
 if TYPE_CHECKING:
