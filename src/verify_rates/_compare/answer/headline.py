@@ -116,7 +116,11 @@ def _describe_finishes(studies: Sequence[Study], cases: Sequence[Sequence[Point]
     for index, finish in enumerate(named):
         where = f" in {counts[finish]}" if index else _count_cases(counts[finish], len(cases))
         own_cases = [points for points in cases if Finish.of(points) == finish]
-        names = [name_as_tuned(studies[method], [points[method] for points in own_cases]) for method in finish.first]
+        subject = finish.first[:1] if finish.is_won or not finish.is_undecided else ()
+        names = [
+            name_as_tuned(studies[method], [points[method] for points in own_cases], opens_sentence=method in subject)
+            for method in finish.first
+        ]
         if finish.is_won:
             leads = [_lead(points, *finish.first) for points in own_cases]
             margin = f", by {format_range(leads, format_ratio)} times" if all(map(math.isfinite, leads)) else ""

@@ -31,7 +31,7 @@ def reduced_method(point: Point) -> str:
     return point.unpaid.partition(REDUCES_TO)[2]
 
 
-def name_as_tuned(study: Study, points: Sequence[Point]) -> str:
+def name_as_tuned(study: Study, points: Sequence[Point], opens_sentence: bool = True) -> str:
     """Return the method's title, or what it has become if tuning has turned the same ideas off at all these points."""
     turned_off = [point.unpaid.partition(REDUCES_TO)[0].partition(": ")[2] for point in points]
     if len(set(turned_off)) > 1 or not turned_off[0]:
@@ -39,4 +39,6 @@ def name_as_tuned(study: Study, points: Sequence[Point]) -> str:
     # The clause reads like "the best H is 1 and the best tau is 0".
     name = f"{study.title} at {turned_off[0].replace('the best ', '').replace(' is ', ' = ')}"
     simpler, *others = {reduced_method(point) for point in points}
-    return f"{simpler[0].upper()}{simpler[1:]} ({name})" if simpler and not others else name
+    if others or not simpler:
+        return name
+    return f"{simpler[0].upper()}{simpler[1:]} ({name})" if opens_sentence else f"{simpler} ({name})"
