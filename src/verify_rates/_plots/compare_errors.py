@@ -75,7 +75,7 @@ def _panels(row: Sequence[Axes], traces: Sequence[Trace], bits: str) -> None:
     places = {
         "steps": [np.array(trace.steps) for trace in traces],
         f"bits {house.DIRECTIONS[bits]} by a worker": counted,
-        "time (s)": [np.array(trace.seconds) for trace in traces],
+        "simulated time (s)": [np.array(trace.seconds) for trace in traces],
     }
     for axes, (label, columns) in zip(row, places.items(), strict=True):
         ends = [column[-1] for column in columns]
@@ -97,6 +97,6 @@ def _label(study: Study, place: int) -> str:
     point = study.points[place]
     tuned = {name: point.tuned_settings[name] for name in (study.tuning.settings if study.tuning else ())}
     if study.tuning and len(study.tuning.batches) > 1:
-        tuned["batches"] = point.tuned_batches
+        tuned["accumulation"] = point.tuned_batches
     values = ", ".join(format_settings({name: value}) for name, value in tuned.items()).replace("=", " = ")
     return no_formula(f"{study.title}: {values}" if tuned else study.title)

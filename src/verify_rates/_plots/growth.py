@@ -30,4 +30,7 @@ def growth_figure(growth: Growth) -> Figure:
     others = [f"{no_formula(name)} goes from {values[0]:.3g} to {values[-1]:.3g}" for name, values in series.items()]
     axis.set_title("\n".join(others), fontsize="small")
     axis.plot(places, growth.constants, "o-")
+    ticks = [places[0], places[len(places) // 2], places[-1]]  # over one decade, the usual labels overlap
+    axis.set_xticks(ticks, [f"{place:.4g}" for place in ticks])
+    axis.set_xticks([], minor=True)
     return figure
