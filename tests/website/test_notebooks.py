@@ -27,7 +27,7 @@ FINDINGS = {
     "compare_on_your_model": ("until the held-out loss is", "that Adam reaches in 32 steps", "4 clients"),
     "compare_with_bounds": (
         "consistent: no run .*lies above its bound",
-        r"my_method +(?:measured|simulated)(?s:.*)\n +predicted.*\n +forced.*\n +proved",
+        r"my_method +simulated(?s:.*)\n +predicted.*\n +forced.*\n +proved",
         r"disagrees\nmy_method against draft\.1: no C works",
     ),
     "design_a_method": (
@@ -40,7 +40,7 @@ FINDINGS = {
         "REFUTED  Lemma 2 is the first",
         "(?s)CONSISTENT, not proved.*Fixed: H = 1",
         "Corollary 4 +its hidden constant keeps growing",
-        "We ran the algorithm of the draft",
+        "We ran numerical tests of",
         "Lemma 2 fails: the left side",
     ),
     "plan_training": (
