@@ -32,7 +32,7 @@ PROBLEMS: dict[str, dict[str, Any]] = {
 
 @dataclass(frozen=True)
 class Found:
-    """A measured value in [lower, upper], and the bound that the claim states for it.
+    """An observed value in [lower, upper], and the bound that the claim states for it.
 
     ``proves`` means that the interval contains the exact value at this point, as after a symbolic or exhaustive check.
     ``rtol`` is the relative accuracy of the comparison, if that is coarser than rounding.

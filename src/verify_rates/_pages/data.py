@@ -41,9 +41,9 @@ NEAR = 1e-2  # a curve is shown only if it reaches this share of its bound
 def data_of(about: Sequence[Claim], results: Mapping[str, Result], slug: str = "") -> Data:
     """What the figure of these claims shows, as plain data.
 
-    ``claims``: per claim its verdict and, of every check, the kind, the measured value,
+    ``claims``: per claim its verdict and, of every check, the kind, the observed value,
     the bound and the ratio of both.  ``curve``:
-    bound and measured values against steps or a parameter, or None.  ``slug``:
+    bound and observed values against steps or a parameter, or None.  ``slug``:
     of the paper, for which a curve may be written down.
     """
     return {"claims": {c.id: _evidence(results[c.id]) for c in about}, "curve": _curve(about, results, slug)}
@@ -154,7 +154,7 @@ def _told(claim: Claim, point: Mapping[str, Any]) -> str:
 
 
 def _lines(claim: Claim, over: str, rows: Sequence[tuple[Any, Mapping[str, Check]]], where: str) -> Data | None:
-    """A curve of one line: the bound, and measured values by their kind."""
+    """A curve of one line: the bound, and observed values by their kind."""
     good = [(x, {k: c for k, c in found.items() if c.state is State.OK and c.bound is not None}) for x, found in rows]
     good = [(x, found) for x, found in good if found]
     if len(good) < LEAST_POINTS:
@@ -204,7 +204,7 @@ def _series_of(claim: Claim, result: Result, alone: bool) -> list[Data]:
 
 
 def _near(found: Data) -> bool:
-    """Whether a measured value comes near its bound.
+    """Whether an observed value comes near its bound.
 
     Otherwise the bound is only a tolerance, or the curve shows nothing.
     """
@@ -275,7 +275,7 @@ def caption(data: Data, about: Sequence[Claim]) -> str:
     """What the figure shows, in a few sentences."""
     curve = data["curve"]
     told = (
-        "Each mark is one check: its measured value divided by its bound, or the inverse for a lower bound."
+        "Each mark is one check: its observed value divided by its bound, or the inverse for a lower bound."
         " A red mark refutes the claim. Values beyond the axis are drawn at its end."
     )
     if curve is None:

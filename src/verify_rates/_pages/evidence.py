@@ -101,7 +101,7 @@ def is_residual(check: Check) -> bool:
 
 
 def closeness(result: Result) -> str:
-    """The largest ratio of measured value to bound.  For an identity, whether both sides are equal."""
+    """The largest ratio of observed value to bound.  For an identity, whether both sides are equal."""
     used = [c for c in result.checks if c.state is State.OK and c.bound]
     if not used or result.verdict is Verdict.NOT_CHECKABLE:
         return ""
@@ -168,7 +168,7 @@ _SAYS = {"<=": "at most ", ">=": "at least ", "==": ""}
 
 
 def _numbers(check: Check, told: str) -> str:
-    """The measured value and the bound, where the sentence does not have them already."""
+    """The observed value and the bound, where the sentence does not have them already."""
     said = number(check.bound)
     if check.bound in (0.0, IDENTITY_RTOL) or said in re.findall(r"[\d.e+-]*\d", told):
         return ""

@@ -402,7 +402,7 @@ def _replay(r: Result, files: str) -> str:
 
 
 def _bars(check: Check) -> str:
-    """The measured value and the bound as two bars.  A count of violations has no bars."""
+    """The observed value and the bound as two bars.  A count of violations has no bars."""
     if not check.bound:
         return ""
     values = {

@@ -62,7 +62,7 @@ def paper_page(slug: str, module: Any, results: Results, suite: str, picture: st
         _what_holds(slug, module.PAPER, about, results, suite),
         _refuted(about, results, known),
         _claims(about, results, _letters(module)),
-        f"![{slug}: measured values and bounds]({slug}.png)\n\n{picture} The numbers are in [{slug}.json]({slug}.json)."
+        f"![{slug}: observed values and bounds]({slug}.png)\n\n{picture} The numbers are in [{slug}.json]({slug}.json)."
         if picture
         else "",
         *_assumptions(about),
@@ -213,7 +213,7 @@ def _table(about: Sequence[Claim], results: Results) -> str:
 _LEGEND = (
     "*Certified*: proved in fractions at every checked parameter. *Holds*: the exact value stays within the bound "
     "there. *Consistent*: no run and no search beat the bound. *Refuted*: a concrete instance does. "
-    "*Measured/bound* is the largest measured value over the bound (for lower bounds the bound over the smallest); "
+    "*Measured/bound* is the largest observed value over the bound (for lower bounds the bound over the smallest); "
     "it is left empty where nothing is compared with a positive bound."
 )
 

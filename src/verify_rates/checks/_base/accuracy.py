@@ -26,7 +26,7 @@ GAPS = ("function_gap", "average_gap")
 def accuracy_on(
     problem: Oracle, measure: str, value: float, unit: float = 1.0, *, start: float = 0.0, steps: int = 0
 ) -> float:
-    """The absolute accuracy of a measured value, given the uncertainty of x* and f* and the rounding of gradients.
+    """The absolute accuracy of an observed value, given the uncertainty of x* and f* and the rounding of gradients.
 
     A run of so many steps adds its own rounding, which grows with the norm of its start.  A user's measure may be a
     gap, a squared gradient or a squared distance, in a unit of its own, or a plain norm.  It is granted the largest of

@@ -1,6 +1,6 @@
 """Turn the evidence on a claim into a verdict.
 
-A ``Check`` is one piece of evidence: an interval [lower, upper] for the measured value, beside the bound.  For an upper
+A ``Check`` is one piece of evidence: an interval [lower, upper] for the observed value, beside the bound.  For an upper
 bound, ``outcome`` says "refuted" if lower exceeds it.  It says "holds" if the interval is that of the whole class and
 stays within the bound, and "consistent" if a mere run does not beat it.  A sample refutes only with an e-value of at
 least 1/LEVEL.  ``judge`` combines the outcomes of all checks of a claim.
@@ -71,7 +71,7 @@ class Verdict(enum.Enum):
             Verdict.HOLDS: "the exact value stays within the bound at every checked parameter",
             Verdict.CONSISTENT: "no run and no search beat the bound",
             Verdict.REFUTED: "a concrete instance beats the bound",
-            Verdict.INCONCLUSIVE: "the evidence does not separate the measured value from the bound",
+            Verdict.INCONCLUSIVE: "the evidence does not separate the observed value from the bound",
             Verdict.NOT_CHECKABLE: "it states nothing that can be checked",
         }[self]
 
@@ -106,14 +106,14 @@ VETOES = (State.BROKEN, State.DISPUTED, State.FAULT, State.CUT_SHORT)  # one suc
 
 @dataclass(frozen=True)
 class Check:
-    """One piece of evidence: an interval for the measured value beside the bound.
+    """One piece of evidence: an interval for the observed value beside the bound.
 
     Attributes
     ----------
     kind : worst case | moments | runs | search | identity | formula.
     parameters : where it was checked.
     bound : the claim's value there (None where the claim compares nothing).
-    lower, upper : what the measured value certainly reaches, and never exceeds as far as this check knows
+    lower, upper : what the observed value certainly reaches, and never exceeds as far as this check knows
         (inf where the check has no upper end, as in simulations).
     status : ``state`` and ``reason`` in one text, as reports store them; only ``State.OK`` is evidence.
     proves : True where [lower, upper] encloses the exact value over the whole class at these parameters.

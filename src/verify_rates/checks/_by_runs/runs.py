@@ -93,7 +93,7 @@ class Trials(TypedDict):
 
     Attributes
     ----------
-    values : the measured value of every trial; inf where it diverged.
+    values : the observed value of every trial; inf where it diverged.
     candidates : one row of trials for every step that may be the best one.
     V0 : the initial value, if the recipe asks for it.
     size : of the measure at the start.
@@ -489,7 +489,7 @@ def accuracy(made: Point, value: float, unit: float = 1.0) -> float:
 
 
 def slack_of(plan: Point, values: Point, value: float, size: float) -> float:
-    """The absolute accuracy of a measured value.  ``size`` is the measure at the start."""
+    """The absolute accuracy of an observed value.  ``size`` is the measure at the start."""
     unit = unit_of(plan["measure"], max(size, abs(value)), values)
     return accuracy(plan, value, unit) if math.isfinite(value) else 0.0
 
@@ -544,7 +544,7 @@ def _with_its_accuracy(check: Check, mean: float, slack: float) -> Check:
 
 
 def measured(claim: Claim, kind: str, point: Point, made: Arguments, values: Values) -> Check:
-    """Run a recipe and compare the measured value with the claim's bound."""
+    """Run a recipe and compare the observed value with the claim's bound."""
     trials = execute(made)
     bound = bound_of_run(claim, values, trials["V0"])
     mean = float(np.mean(trials["values"]))

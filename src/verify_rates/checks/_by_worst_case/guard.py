@@ -170,7 +170,7 @@ def _initial_value(measure: str | Measure | Fall, hyper: Fields, run: Run) -> fl
 
 
 def _measured(question: Question, hyper: Fields, run: Run) -> list[float]:
-    """The candidates for the measured value: one, or for the best step one for each step."""
+    """The candidates for the observed value: one, or for the best step one for each step."""
     world, states = run
     measure = _as_written(question.measure)
     last = question.steps - 1

@@ -428,7 +428,7 @@ def cells(r: Result) -> list[str]:
 
 
 def tightness(r: Result) -> str:
-    """Worst measured value over the bound, with a star where the claim says that its bound is exact.
+    """Worst observed value over the bound, with a star where the claim says that its bound is exact.
 
     The ratio of a search is an estimate, which is good to three digits.
     """

@@ -39,7 +39,7 @@ class Result(Typeset):
 
     @property
     def tightness(self) -> float | None:
-        """Worst measured value over the bound (None where nothing is compared, as in an identity)."""
+        """Worst observed value over the bound (None where nothing is compared, as in an identity)."""
         if self.claim.kind == "identity":
             return None
         ratios = [_ratio(check) for check in self.checks if check.state is State.OK]

@@ -48,7 +48,7 @@ class Turn:
     terms : for each term of the bound that was the largest somewhere, the largest ratio there.
     check : the full check, if the estimate beats the bound.
     doubt : why such an estimate was not confirmed.
-    missing : the measured value at the best point, as a product of powers.
+    missing : the observed value at the best point, as a product of powers.
     """
 
     face: Face
