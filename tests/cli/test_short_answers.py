@@ -87,7 +87,9 @@ def test_no_main_command_is_forgotten():
         assert any("--details" in option.opts for option in main.commands[name].params)
 
 
-@pytest.mark.exhaustive(in_ci=["conforms train.py:optimiser mine gamma=0.1 H=1 --from mine.py", "line11", "line9"])
+@pytest.mark.exhaustive(
+    in_ci=["conforms train.py:optimiser mine gamma=0.1 H=1 --from mine.py", "line5", "line9", "line11"]
+)
 @pytest.mark.parametrize("line", ANSWERS)
 def test_a_main_command_answers_first_and_fits_a_screen(run, line):
     done = run(line)

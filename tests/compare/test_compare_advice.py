@@ -204,4 +204,4 @@ def test_so_does_its_cell_of_a_map_and_the_answer_doubts_such_a_target():
     result = vr.compare("diloco(tau=1, alpha=0.4, beta=0.7)", over={"H": [1, 2]}, rivals=False, **asked)
     assert result.studies[0].points[0].tuned_steps <= 1.25 * 256
     assert "depends strongly on the seeds" in said(result)
-    assert result.studies[0].task[0].endswith("at the given batch, with H = 1")
+    assert result.studies[0].task[0].endswith("at the given batch, with H=1")

@@ -345,7 +345,7 @@ def test_with_all_workers_in_its_buffer_a_method_has_the_time_of_sgd():
     assert "wait for all workers" in str(result)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_not_waiting_beats_a_slow_worker_only_if_its_data_are_not_needed():
     problems = [f"quadratic(n=4, d=6, mu=0.2, zeta2_star={zeta2})" for zeta2 in (0, 1)]
     result = vr.compare(["gd", "async_sgd"], problem=problems, compute=[0.01, 0.011, 0.012, 1.0], **ASKED)

@@ -60,7 +60,8 @@ def advise(experiment: Experiment, link: Link, study: Study, *, names_problem: b
     method = experiment.entry.method
     hyper = method.hypers(gamma=gamma, **hyper_parameters(experiment.complete(choice)))
     if reason := _why_no_optimiser(experiment, hyper):
-        sentences.append(f"{study.title} has no call of vr.torch_optimizer: {reason}.")
+        if not names_problem:  # the times of several problems need the room
+            sentences.append(f"{study.title} has no call of vr.torch_optimizer: {reason}.")
         prices, call = experiment.costs.on_real_exchanges(link, choice), []
     else:
         arguments = list(_list_arguments(experiment, choice, gamma))

@@ -12,7 +12,7 @@ from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import split
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted
-from verify_rates._support.screen import in_columns
+from verify_rates._support.screen import fitting, in_columns
 from verify_rates.cli._commands.worst_cases import AHEAD, _command, _posed, _written
 from verify_rates.cli._common.assumptions import assumptions_of
 from verify_rates.cli._common.help import HELP_ALL, write_groups
@@ -138,9 +138,9 @@ def _print_theorem(formula: theorems.RateFormula, answer: Rate, seconds: InSecon
         if seconds:
             click.echo(f"\n{seconds}", err=paper.as_json)
         return
-    time = f"\n{in_columns(str(seconds))}" if seconds else ""
-    theorem = formula._short(ROOM - time.count("\n"))
-    print_short(theorem + time, *_on_the_proof(bool(formula.certificate), paper))
+    times = [f"\n{in_columns(text)}" for text in seconds._layouts()] if seconds else [""]
+    layouts = (formula._short(ROOM - time.count("\n")) + time for time in times)
+    print_short(fitting(layouts, ROOM), *_on_the_proof(bool(formula.certificate), paper))
 
 
 def _print_factor(text: str, answer: Rate, paper: PaperOptions) -> None:
