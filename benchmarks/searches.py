@@ -75,7 +75,8 @@ def find_released_theorems() -> Scores:
         if formula.standing != "proved" or released.parameters.keys() - formula.stated.parameters.keys():
             yield row, Outcome.WRONG
         else:
-            is_worse = has_worse_order(formula.stated.bound, released.bound)
+            printed = filter(None, (formula.stated, formula.alternative))  # an answer can have two theorems
+            is_worse = all(has_worse_order(theorem.bound, released.bound) for theorem in printed)
             yield row, score(not is_worse, is_wrong=is_worse and not formula.cut_short)
 
 

@@ -35,7 +35,8 @@ TO_PYTHON = [
 
 def value_of_V(page, **names):
     """From the rows of the page, for one worker on the line.  None outside the part of the region that it shows."""
-    program = "\n".join(next(block for block in page.blocks[1].blocks if isinstance(block, Display)).rows)
+    proof = next(block for block in page.blocks if getattr(block, "kind", "") == "proof")
+    program = "\n".join(next(block for block in proof.blocks if isinstance(block, Display)).rows)
     for pattern, replacement in TO_PYTHON:
         program = re.sub(pattern, replacement, program)
     for row in sorted(program.splitlines(), key=lambda row: ("l", "w", "z", "V").index(row[0])):
