@@ -12,7 +12,7 @@ from numpy._core._multiarray_umath import __cpu_features__
 from record_answers import ask
 
 FOLDER = Path(__file__).parents[1] / "data" / "released"
-RELEASES = ("5d3a062", "99c607a", "d4890b8", "a3d6f22", "1.0.0", "1.1.0", "1.2.0", "1.3.0")
+RELEASES = ("5d3a062", "99c607a", "d4890b8", "a3d6f22", "1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0")
 SOLVED = 1e-5  # relative: two solves of one program, each rounded outwards
 ZERO = 1e-12  # a solver's value for a bound of 0
 COMPUTED = 1e-9  # relative, for what is no bound
