@@ -135,7 +135,7 @@ def momentum_lost(s, w, h, t):
 
 @vr.method(state=Memory, hyper=Hyper, rounds=lambda h: 2)
 def memory_not_scaled(s, w, h, t):
-    """Error feedback does not rescale its memory when the step size changes (here between gamma and gamma/8)."""
+    """Error feedback does not rescale its memory when the learning rate changes (here between gamma and gamma/8)."""
     now, before = (h.gamma, h.gamma / 8) if t % 2 else (h.gamma / 8, h.gamma)
     owed = vr.grad(w, s.x) + (1 if h.fault else before / now) * s.e
     sent = vr.compress(w, owed)

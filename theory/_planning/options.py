@@ -62,7 +62,7 @@ PLAIN_NAMES = {
 BUILT_IN = frozenset(PLAIN_NAMES)  # they join every plan
 WITH_OUTER_OPTIMISER = frozenset({"local_sgd", "diloco", "streaming_diloco", "outer_nesterov", "muloco"})
 UNKNOWN_STEPS = "Nothing here says how many steps a neural network needs"
-TO_TRAIN = "Or train now (H suits this optimiser on any model of this size and speed; lr does not carry over):"
+CARRIES_OVER = "H suits this optimiser on any model of this size and speed; lr does not carry over"
 
 Inputs = TypedDict(
     "Inputs",
@@ -366,7 +366,7 @@ class Decision(Told):
         caveats = [wrapped(caveat, later="  ") for caveat in (*self._notes(), step.real_prices) if caveat]
         changes = [wrapped(step.changes, later="  ")] if step.changes else []
         compare = [*changes, f"{UNKNOWN_STEPS}. Runs on a small one can pick the method:", indent(step.command, "  ")]
-        train = [TO_TRAIN, indent(step.optimizer, "  ")]
+        train = [f"Or train now ({CARRIES_OVER}):", indent(step.optimizer, "  ")]
         yield [*caveats, *self._on_overlap(), *compare, *train, IN_THE_DETAILS]
         yield [*caveats, *self._on_overlap(), *compare, *train]
         yield [*caveats, *compare, *train]
@@ -431,7 +431,9 @@ class Decision(Told):
         yield ""
         yield from self._assumptions()
         if step := self.next_step:
-            yield from filter(None, [step.real_prices, TO_TRAIN, f"  {' '.join(step.optimizer.split())}"])
+            yield from filter(None, [step.real_prices, step.changes])
+            yield f"To train ({CARRIES_OVER}):"
+            yield f"  {' '.join(step.optimizer.split())}"
 
     @property
     def _message(self) -> str:

@@ -193,7 +193,7 @@ class Network:
     def on_real_exchanges(self, price: Callable[[Network], float], subject: str = "A step") -> str:
         """A sentence on the transports whose price differs much from this network's; empty if none does."""
         here, others = price(self), []
-        ways = {name: f"--collective {name}" for name in TRANSPORTS}
+        ways = {name: f"collective={name!r}" for name in TRANSPORTS}  # commands turn these into options (`Hint`)
         if self.region > 1:
             ways = {DIRECT: "torch_optimizer, which does not add within a region first"}
         for name, way in ways.items():

@@ -405,7 +405,7 @@ def test_three_places_are_three_workers(few_kinds, more, n, seconds):
     assert round(gd["seconds_per_step"]) == seconds
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_notes_name_arguments_in_python_and_options_in_the_shell(monkeypatch):
     monkeypatch.setattr(decision, "built_in", lambda *_: [baseline()])
     places = vr.read_links(REGIONS).among(["Ohio", "Tokyo", "Frankfurt"])

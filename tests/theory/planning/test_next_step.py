@@ -83,7 +83,7 @@ def test_a_real_exchange_prices_every_row_and_says_when_compression_helps():
     plan = vr.plan(**NETWORK, collective="direct")
     assert {one.hidden_from for one in plan.utilisation.exchanges if one.overlaps} == {17}
     assert "only below 25 % of the bytes" in plan.utilisation.scope
-    assert "--collective gloo" in plan.next_step.real_prices
+    assert "collective='gloo'" in plan.next_step.real_prices
 
 
 def test_a_place_that_is_named_twice_leads_to_regions(tmp_path):

@@ -43,6 +43,8 @@ class Hint(enum.Enum):
     ATTACK = ("whole domain: attack='30s'", "whole domain: --attack 30s")
     TEST_ANY_MINIMISERS = ("vr.contraction with zeta2_star=None tests", "'contraction --zeta2-star any' tests")
     REAL_ALL_REDUCE = ("collective='ring' with workers=N charges", "--collective ring --workers N charges")
+    DIRECT = ("collective='direct'", "--collective direct")
+    GLOO = ("collective='gloo'", "--collective gloo")
     USUAL_RING = ("collective='ring' gives the command's answer", "--collective ring times a real all-reduce")
     FIRST_TO_FINISH = ("sampled=K takes the first K", "--sampled K takes the first K")
     ALL_MESSAGES = (

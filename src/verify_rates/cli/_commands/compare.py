@@ -172,7 +172,7 @@ def _print(result: Comparison, details: bool, as_json: bool) -> None:
             result.details()  # makes the runs of the gap, which the data then have
         print_json(result.to_dict())
     elif details:
-        click.echo(comparison.long_text(result))
+        click.echo(in_shell(comparison.long_text(result)))
         for part in comparison.describe_each_study(result):
             click.echo(f"\n{part}")
     else:
