@@ -199,7 +199,7 @@ def test_among_tied_methods_the_call_is_that_of_the_headline(monkeypatch):
 
 
 @pytest.mark.exhaustive
-def test_so_does_its_cell_of_a_map_and_the_answer_doubts_such_a_target():
+def test_a_cell_of_a_map_reaches_its_own_loss_and_warns_that_seeds_decide():
     asked = {"problem": "network(batch=8)", "budget": 256, "accumulate": 1, "workers": 8, "latency": "40ms"}
     result = vr.compare("diloco(tau=1, alpha=0.4, beta=0.7)", over={"H": [1, 2]}, rivals=False, **asked)
     assert result.studies[0].points[0].tuned_steps <= 1.25 * 256

@@ -43,8 +43,8 @@ from verify_rates.solvers._worker_weights import has_weights
 
 DIGITS = 4  # of the numbers in a trace
 
-FICKLE = 2  # if luck changes a time by this factor, it can hide what most methods gain
-FICKLE_TARGET = (
+MAX_SEED_EFFECT = 2  # if luck changes a time by this factor, it can hide what most methods gain
+SEED_WARNING = (
     "Warning: the time to the target loss depends strongly on the seeds, so the ranking is doubtful; "
     "if the loss has stopped falling, lower the budget"
 )
@@ -70,7 +70,7 @@ class StudyBuilder:
         self._spaces = {link: experiment.search_space(link) for link in experiment.plan.links}
         self._favourites: dict[Link, list[Choice]] = {}  # the predicted best choice, and its runners-up
         self._predicted_steps: dict[Choice, float] = {}
-        self._is_target_fickle = False
+        self._depends_on_seeds = False
         self._is_plain_sgd = cache(lambda choice: is_plain_sgd(experiment, choice))
         self._simpler_method = cache(lambda choice: name_simpler_method(experiment, choice))
 
@@ -88,8 +88,8 @@ class StudyBuilder:
         chosen = {link: self._best_on(space)[0] for link, space in self._spaces.items()}
         common = self._start_study(list(chosen.values()))
         warnings = list(warn_of_brief_runs(self.experiment, map(self._best_on, self._spaces.values())))
-        if self._is_target_fickle or (self._sgd and self._sgd._is_target_fickle):
-            warnings.append(FICKLE_TARGET)
+        if self._depends_on_seeds or (self._sgd and self._sgd._depends_on_seeds):
+            warnings.append(SEED_WARNING)
         common = replace(common, remarks=[*common.remarks, *warnings])
 
         if not plan.worst_case or self.experiment.task.is_training:
@@ -185,7 +185,7 @@ class StudyBuilder:
         slowdown = space.seconds(choice, tuned.convergence.steps) / space.seconds(space.mildest, run.steps)
         if slowdown > LUCKY and tuner.ends_at_target(space.mildest, run.gamma, run.steps):
             tuner.measure_again(space.mildest, run.gamma, run.steps, length=run.steps)
-            self._is_target_fickle |= slowdown > FICKLE
+            self._depends_on_seeds |= slowdown > MAX_SEED_EFFECT
 
     def _single_batch_space(self, space: SearchSpace) -> SearchSpace | None:
         """Return the space with one batch a gradient if the method is plain SGD.  It shows what more batches gain."""

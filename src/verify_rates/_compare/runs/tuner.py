@@ -30,6 +30,7 @@ MAX_DISAGREEMENT = 1.5  # a prediction has failed if the run at its choice diffe
 NEAR_BEST = 1.2  # where the model agrees with runs, a choice is tried if it comes this close to the best one
 RETRY_FACTOR = 1.5  # a choice that was cut short is searched again if this many times the steps could win
 FEW_ROUNDS = 12  # a run with at most so many counts as brief
+SAME_LOSS = 1e-9  # relative; two methods that take the same steps may round them differently
 MAX_BUDGETS = 16  # a run that needs more than this multiple of the budget is cut
 NO_PREDICTION = Prediction(math.nan, math.inf)
 
@@ -100,7 +101,7 @@ class Tuner:
         runner, settings = self._runner_and_settings(choice)
         runs = schedule_tuner.Schedules(runner, self._experiment.task, settings)
         error = runs.mean_final_error(gamma, runs.round_up(length), fresh=True)
-        return error <= self._eps or math.isclose(error, self._eps)
+        return error <= self._eps or math.isclose(error, self._eps, rel_tol=SAME_LOSS)
 
     def record(self, choice: Choice, tuned: Tuned) -> Record:
         """Return the errors along the tuned run."""
