@@ -8,7 +8,7 @@ the checker shares no code with the rest, on purpose.
 from __future__ import annotations
 
 import enum
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 from verify_rates._support.lazy_imports import later
@@ -77,8 +77,9 @@ class FunctionClass:
 
     name: str
     source: str
-    pairs: Rule
-    at_minimiser: Rule | None = None
+    # The repr is part of a kept theorem's key, and that of a rule holds an address, which differs in every process.
+    pairs: Rule = field(repr=False)
+    at_minimiser: Rule | None = field(default=None, repr=False)
     minimiser: bool = True
     takes_L: bool = True
     takes_mu: bool = False
@@ -99,7 +100,7 @@ class FunctionClass:
     further: Further = Further.NONE
     meaning: str = ""
     at_any_point: bool = False
-    at_own_minimiser: Rule | None = None
+    at_own_minimiser: Rule | None = field(default=None, repr=False)
     inside: str = ""
 
     @cached_property
