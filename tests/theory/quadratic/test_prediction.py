@@ -17,6 +17,7 @@ from verify_rates.theory._quadratic.prediction import Forecast, QuadraticModel, 
 from verify_rates.theory._quadratic.prediction.bias import scatter_of_points
 from verify_rates.theory._quadratic.prediction.curve import arrival
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS
+from verify_rates.theory._quadratic.prediction.vicinity import Vicinity
 from verify_rates.theory._quadratic.two_group_moments import HalvesMoments, estimate
 
 EXACT = 1e-8
@@ -337,3 +338,14 @@ def test_a_users_step_may_have_its_own_period_and_pull_to_the_origin():
 def test_steps_are_counted_in_whole_rounds():
     problem = vr.get_problem("quadratic", n=3, d=2)
     assert Forecast("local_sgd", quadratic_model(problem), {"H": 1000}).steps(0.5, 1e-6) == 1000
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("family", ["ridge", "logistic", "nonconvex_logistic", "svm"])
+def test_gradients_at_many_points_have_the_bits_of_single_ones(family):
+    draws = np.random.default_rng(0)
+    rows = draws.normal(size=(90, 12)) * (draws.random((90, 12)) < 0.1)
+    problem = vr.get_problem(family, data=(rows, draws.choice([-1, 1], 90)), n=3, lam=0.1)
+    points = draws.normal(size=(21, problem.d))
+    assert not isinstance(problem.A, np.ndarray)
+    assert np.array_equal(Vicinity(problem).grads_at_each(points), [problem.grads(x) for x in points])
