@@ -792,6 +792,15 @@ def test_a_user_may_draw_the_noise():
         make_problem("own_wrong", 2, 3, own_value, grads, {**OWN, "sigma2_star": 0.7, "sigma2_sup": 0.7})
 
 
+@pytest.mark.slow
+def test_the_built_in_a9a_is_what_the_reader_of_libsvm_files_finds():
+    from verify_rates.problems._data.datasets import _A9A_FILE, _embedded, read_libsvm
+
+    built_in, read = _embedded("a9a"), read_libsvm(_A9A_FILE)
+    assert (built_in.A != read.A).nnz == 0
+    assert np.array_equal(built_in.y, read.y)
+
+
 def test_a_users_file_named_a9a_comes_before_the_built_in_data(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "a9a").write_text("-1 1:1\n+1 2:1\n")
