@@ -39,6 +39,15 @@ def test_a_condition_without_the_delay_is_refuted(condition, bound, tau):
     assert result.replay().reproduced
 
 
+@pytest.mark.slow
+def test_a_divergence_is_reported_and_not_the_slight_excess_of_a_few_steps():
+    claim = delayed("gamma <= 1/(2*L)", bound="2*F0/(gamma*N) + gamma*L*sigma2/n")
+    setting = vr.Setting(functions="smooth", noise=True, per_worker=True)
+    report = checked(replace(claim, method="delayed_sgd", setting=setting))
+    assert str(report).startswith("REFUTED  mine.1: the method diverges on a parabola at tau = 20")
+    assert report["mine.1"].replay().reproduced
+
+
 def test_an_attack_finds_the_delay_that_the_listed_points_lack():
     grid = vr.product(L=1, mu=0.5, gamma=0.01, tau=1, delta=1, N=2)
     about = {"method": "dd_ef_sgd", "measure": "distance", "setting": vr.Setting(n=1, compressor="contractive")}

@@ -81,6 +81,13 @@ def test_the_paragraph_says_what_was_and_was_not_tried(tmp_path):
     assert f"</h1>\n<p>{html.escape(paragraph)}</p>" in page_of(CONSISTENT, tmp_path)
 
 
+def test_the_first_line_says_if_most_powers_went_untested():
+    far = TESTED | {"terms": [TESTED["terms"][0], *(term(one["term"], 0) for one in TESTED["terms"][1:])]}
+    result = replace(CONSISTENT, checks=[replace(SEARCH, tested=far)])
+    assert "most powers in an O(...) went untested" in str(Report([result])).splitlines()[0]
+    assert "most powers" not in str(Report([CONSISTENT]))
+
+
 def test_a_result_without_the_record_of_its_search_has_a_paragraph():
     earlier = replace(CONSISTENT, checks=[replace(SEARCH, tested=None)])
     assert "C must be at least 0.5. Tried: search for a constant. Not tried: " in Report([earlier]).details()

@@ -138,6 +138,19 @@ def test_a_lemma_is_tested_without_the_run_after_it_but_under_its_assumptions(fu
     assert not search.aim.is_refuted
 
 
+def test_the_first_line_says_if_most_powers_went_untested():
+    def loose(let):
+        n, T = let.integer("n"), let.integer("T")
+        let.order("it", sum(1 / T**2 for _ in range(T)) / n, n * T, over="n T")
+
+    def sharp(let):
+        n, T = let.integer("n"), let.integer("T")
+        let.order("it", sum(1 / T**2 for _ in range(T)) / n, 1 / (n * T), over="n T")
+
+    assert str(checked(loose, seconds=2)).startswith("CONSISTENT, not proved, but most powers in an O(...) went")
+    assert str(checked(sharp, seconds=2)).startswith("CONSISTENT, not proved: no case")
+
+
 def test_a_pass_of_an_order_names_a_power_that_no_run_could_test():
     def many_rounds(let):
         n = let.integer("n")

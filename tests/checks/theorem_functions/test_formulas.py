@@ -76,3 +76,111 @@ def test_a_function_with_a_loop_is_run():
         let.order("rate", sum(1 for _ in range(T)), T, over="T")
 
     assert not checked(summed, bad=False).results[0].to_json()["function"]["compares_formulas"]
+
+
+# --- corollaries that strain the arithmetic ---
+
+
+def squared_gap_of_a_ring(let, bad):
+    gap, eps = 1 / let.integer("n", 2) ** 2, let.real("eps", below=0.5)
+    T = math.ceil(82 * math.log(1 / eps) / gap ** (1 if bad else 2))
+    let.order("rate", (1 - gap**2 / 82) ** T, eps, over="*")
+
+
+def a_tenth_as_a_double(let, bad):
+    T, kappa = let.integer("T"), let.real("kappa", at_least=1)
+    let.order("rate", (1 - 1 / (10 * kappa)) ** T, math.exp(-(0.11 if bad else 0.1) * T / kappa), over="*")
+
+
+def vanishing_denominator(let, bad):
+    tau = let.integer("tau")
+    T = let.integer("T", (1 if bad else 4) * tau**2 + 1)
+    eta = T**-0.5
+    let.order("rate", (1 / (eta * T) + eta) / (1 - eta * tau), T**-0.5, over="*")
+
+
+def vanishing_denominator_of_reals(let, bad):
+    L = let.real("L")
+    penalty = let.real("penalty", above=L if bad else 2 * L)
+    let.order("rate", 1 / (penalty - L), 1 / penalty, over="*")
+
+
+def cube_root_at_its_limit(let, bad):
+    H = let.integer("H")
+    T = let.integer("T", (1 if bad else 2) * H**3 + 1)
+    let.order("rate", T ** (-2 / 3) / (1 - H / np.cbrt(T)), T ** (-2 / 3), over="*")
+
+
+def high_power_of_a_gap(let, bad):
+    n = let.integer("n", 2)
+    rho = math.sqrt(1 - n**-12)
+    let.assume(rho < 1)
+    let.order("rate", 1 / (1 - rho), n ** (11 if bad else 12), over="*")
+
+
+def cancelling_roots(let, bad):
+    T = let.integer("T") ** 5
+    let.order("rate", math.sqrt(T + 1) - math.sqrt(T), T ** (-0.6 if bad else -0.5), over="*")
+
+
+def doubling_trick(let, bad):
+    T = let.integer("T", 2)
+    let.order("rate", (3 if bad else 2) ** math.ceil(math.log2(T)), T, over="*")
+
+
+def step_at_its_limit(let, bad):
+    L, T = let.real("L"), let.integer("T")
+    eta = min(1 / (3 * L), T**-0.5)
+    let.assume(3 * eta * L <= 1)
+    let.order("rate", 1 / (eta * T) + eta, [(1 if bad else L) / T, T**-0.5], over="*")
+
+
+def computed_constant(let, bad):
+    T, kappa = let.integer("T"), let.real("kappa", at_least=1)
+    let.order("rate", (1 - 2**-0.5 / kappa) ** T, np.exp(-(0.8 if bad else 0.7) * T / kappa), over="*")
+
+
+def overshooting_step(let, bad):
+    T = let.integer("T")
+    let.order("rate", (1 - 1.9) ** (2 * T), (0.8 if bad else 0.82) ** T, over="*")
+
+
+def accelerated_rate(let, bad):
+    kappa, eps = let.real("kappa", at_least=2), let.real("eps", below=0.1)
+    T = int(kappa ** (0.4 if bad else 0.5) * math.log(1 / eps) / 2) + 1
+    let.order("rate", ((kappa**0.5 - 1) / (kappa**0.5 + 1)) ** T, eps, over="*")
+
+
+def top_k(let, bad):
+    d = let.integer("d")
+    delta = let.integer("k", 1, d) / d
+    theta = 1 - math.sqrt(1 - delta)
+    let.order("rate", (1 - delta) / theta**2, delta ** (-1 if bad else -2), over="*")
+
+
+def power_of_e(let, bad):
+    T = let.integer("T")
+    let.order("rate", (1 + 1 / T) ** (T * T), (2.718 if bad else math.e) ** T, over="*")
+
+
+STRAINING = (
+    *(squared_gap_of_a_ring, a_tenth_as_a_double, vanishing_denominator, vanishing_denominator_of_reals),
+    *(cube_root_at_its_limit, high_power_of_a_gap, cancelling_roots, doubling_trick, step_at_its_limit),
+    *(computed_constant, overshooting_step, accelerated_rate, top_k, power_of_e),
+)
+
+
+@pytest.mark.parametrize("function", STRAINING)
+def test_rounding_neither_accuses_nor_reassures(function):
+    assert "does not follow" in checked(function, bad=True).results[0].message
+    assert "stayed bounded" in checked(function, bad=False).results[0].message
+
+
+def test_a_constant_whose_last_digits_decide_leaves_the_question_open():
+    def corollary(let, bad):
+        T = let.integer("T")
+        let.order("rate", math.exp(-math.sqrt(2) * T), math.exp(-(2**0.5) * T), over="T")
+
+    (result,) = checked(corollary, bad=False)
+    assert result.verdict.value == "inconclusive" and not result.looks_false
+    assert result.message.startswith("rounding left some directions open")

@@ -31,6 +31,8 @@ with later():
 SCHEMA_VERSION = 1
 WORST_CASE = "worst case"
 PART = "part of the worst case"
+MOSTLY_UNTESTED = "most powers in an O(...) went untested"
+DIVERGENCE = "the method diverges"  # how a remark on a counterexample begins that no constant repairs
 TERM_BY_TERM = "terms"
 
 # A worst case is solved to about 1e-8 relative; a bound is separated from it only beyond this share of the bound.

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
 from verify_rates._support.screen import COLUMNS, LINES, fitting, paragraphs, wrapped
-from verify_rates.checks._base.verdicts import Verdict
+from verify_rates.checks._base.verdicts import MOSTLY_UNTESTED, Verdict
 from verify_rates.checks._theorem_functions.execution.trial import Sides
 from verify_rates.checks._theorem_functions.execution.values import write_choices, write_value
 from verify_rates.checks._theorem_functions.search.confirmation import Violation
@@ -156,7 +156,8 @@ class Answer:
     def headline(self) -> str:
         verdict, name = judge(self.focus), self.focus.statement.name
         if verdict is Verdict.CONSISTENT:
-            return f"CONSISTENT, not proved: no case breaks a tested statement of {self.theorem.name}."
+            doubt = f", but {MOSTLY_UNTESTED}" if any(one.is_mostly_untested for one in self.findings) else ""
+            return f"CONSISTENT, not proved{doubt}: no case breaks a tested statement of {self.theorem.name}."
         if verdict is Verdict.REFUTED:
             unbroken = {finding.statement.name for finding in self.findings if not finding.is_flagged}
             if unbroken.issuperset(self.statements[: self.statements.index(name)]):

@@ -15,6 +15,7 @@ from verify_rates.theory._notation.worker_constants import not_varied
 from verify_rates.theory.claims import COVERS
 
 with later():
+    from verify_rates.checks._attacks.growth.formulas import symbols_used_by
     from verify_rates.checks._attacks.tested_symbols import idle_symbols
     from verify_rates.checks._base import control
     from verify_rates.checks._base.arithmetic import formula
@@ -122,6 +123,19 @@ def blind_spots(result: Result) -> Iterator[str]:
     yield from _idle(result, tested)
     if result.claim.only_searched and not result.scope:
         yield f"It was only searched, since {result.claim.only_searched}."
+
+
+def is_mostly_untested(result: Result) -> bool:
+    """Whether an order has passed although its runs tested fewer than half of the powers in its terms."""
+    if not (result.claim.unknown_constants and result.tested) or result.scope or result.proof:
+        return False
+    tested = untested = 0
+    for term in result.tested["terms"]:
+        in_term = symbols_used_by(result.claim, [term["term"]]) & term["untested_letters"].keys()
+        # Each term has one more power, that of N or of the step size, which is tested with the term itself.
+        tested += len(term.get("tested_letters", ())) + term["is_tested"]
+        untested += len(in_term) + (not term["is_tested"])
+    return result.verdict is Verdict.CONSISTENT and untested > tested
 
 
 def _idle(result: Result, tested: Json) -> Iterator[str]:

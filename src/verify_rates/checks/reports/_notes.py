@@ -7,9 +7,9 @@ import re
 from collections.abc import Iterator, Sequence
 
 from verify_rates.checks._base.ambiguous_symbols import without_start
-from verify_rates.checks._base.verdicts import PART, PASSES, State, Verdict
+from verify_rates.checks._base.verdicts import DIVERGENCE, MOSTLY_UNTESTED, PART, PASSES, State, Verdict
 from verify_rates.checks.reports._attribution import Standing, amounts_to, is_ours, standing
-from verify_rates.checks.reports._coverage import essentials, what_was_tried
+from verify_rates.checks.reports._coverage import essentials, is_mostly_untested, what_was_tried
 from verify_rates.checks.reports._paper_letters import in_paper_letters, own_letters
 from verify_rates.checks.reports.result import Result
 from verify_rates.solvers.method import methods
@@ -88,7 +88,8 @@ def _headline(result: Result) -> str:
     if result.scope:
         return f"proved {result.scope}"
     if result.claim.unknown_constants:
-        return first.partition(", as at ")[0]
+        constant = first.partition(", as at ")[0]
+        return f"{MOSTLY_UNTESTED}, and {constant}" if is_mostly_untested(result) else constant
     ratio, where = closest(result)
     return f"no counterexample was found, and the left side reached {ratio:.3g} times the bound{where}"
 
@@ -154,6 +155,9 @@ def decisive(result: Result) -> str:
     check = result.refutation
     if result.claim.unknown_constants or check is None or check.bound is None:
         return result.message or result.verdict.sentence
+    for remark in check.message.split("; "):
+        if remark.startswith(DIVERGENCE):  # its ratio only tells how long we let it run
+            return f"{remark}; {result.message}"
     ratio = check.lower / check.bound if check.bound > 0 and check.relation == "<=" else math.nan
     if not 1 < ratio < math.inf:
         side = check.upper if check.upper < check.bound else check.lower

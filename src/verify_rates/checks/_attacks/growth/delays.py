@@ -24,7 +24,7 @@ from verify_rates.checks._attacks.growth.unbounded_growth import LATE
 from verify_rates.checks._attacks.points.summands import least_constant
 from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.stated_ranges import FAR, excludes
-from verify_rates.checks._base.verdicts import Check, Verdict, outcome, shown
+from verify_rates.checks._base.verdicts import DIVERGENCE, Check, Verdict, outcome, shown
 from verify_rates.theory._quadratic.identical_workers import MOST_STEPS, Walk
 
 DELAYS = (20, 100, 1000)
@@ -45,7 +45,7 @@ class Delays:
 
     @property
     def sentence(self) -> str:
-        return f"the method diverges on a parabola at {self.where}, which the conditions allow"
+        return f"{DIVERGENCE} on a parabola at {self.where}, which the conditions allow"
 
 
 def try_long_delays(family: Face, seed: int, constant: float, furthest: bool = False) -> Delays:

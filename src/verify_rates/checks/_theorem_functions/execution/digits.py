@@ -36,14 +36,20 @@ def _disturb(x: float) -> float:
 
 
 @lru_cache(maxsize=4096)
+def read_fraction(x: float) -> Fraction | None:
+    """Return the short decimal or the simple fraction that rounds to this double, if there is one."""
+    near = Fraction(repr(x)) if float(f"{x:.10g}") == x else Fraction(x).limit_denominator(10**5)
+    return near if float(near) == x else None
+
+
+@lru_cache(maxsize=4096)
 def _read_double(x: float) -> Decimal:
     """Return the number that a double stands for, such as 1/3 or 1e-8.  Any other double is disturbed."""
     if not math.isfinite(x) or float(f"{x:.10g}") == x:
         return Decimal(repr(x))
     if _RESIDUES[0] < abs(x) < _RESIDUES[1]:
         return Decimal(repr(1.1 * x))
-    near = Fraction(x).limit_denominator(10**5)
-    if float(near) == x:
+    if near := read_fraction(x):
         return _FULL.divide(near.numerator, near.denominator)
     return Decimal(repr(_disturb(x)))
 

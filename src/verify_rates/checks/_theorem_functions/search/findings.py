@@ -50,6 +50,7 @@ class Finding:
     growth: Growth | None = None
     suspicion: Suspicion | None = None
     is_formula: bool = False  # whether it is an order between two formulas, which needs no run
+    open_directions: int = 0  # those in which rounding has left the comparison of these formulas open
     parameters: list[str] = field(default_factory=list)  # the numbers on which an order's constant must not depend
     hardest: tuple[float, dict[str, object]] = (0.0, {})  # a large hidden constant, and the choices that need it
     matched_powers: set[tuple[int, str]] = field(default_factory=set)  # terms and parameters with a level ladder
@@ -73,6 +74,12 @@ class Finding:
     def list_untested(self, term: int) -> list[str]:
         return [name for name in self.parameters if (term, name) not in self.matched_powers]
 
+    @property
+    def is_mostly_untested(self) -> bool:
+        """Whether runs have matched fewer than half of the powers, one for each term and parameter."""
+        untested = sum(len(self.list_untested(term)) for term in range(self.terms))
+        return not self.is_formula and 2 * untested > self.terms * len(self.parameters)
+
     def reach(self, term: int) -> float:
         return max(self.needed.get(term, 0.0), self.estimated.get(term, 0.0))
 
@@ -83,6 +90,8 @@ class Finding:
             return self.suspicion.reason
         if self.has_large_constant:
             return f"its hidden constant would have to exceed {self.reach(WHOLE):.2g}, but no steady growth was found"
+        if self.is_formula and self.open_directions:
+            return "rounding left some directions open; write a constant such as 2**0.5 as math.sqrt(2)"
         if self.is_formula:
             return ""
         if self.cases < FEWEST_CASES:

@@ -2,91 +2,87 @@
 
 Each choice in ``over`` moves like a power of one number s.  At an astronomic s, constants no longer matter, and
 left/right shows its own power of s.  For example, tau/T against sqrt(tau)/T grows like s^0.5 along tau = s.
+All values are intervals, so rounding can leave a direction open, but cannot make left/right grow.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Mapping
-from functools import partial
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import cache, partial
 from random import Random
-from types import SimpleNamespace
 
 import numpy as np
-from mpmath import MPContext, mpf
+from flint import arb, ctx
 
+from verify_rates.checks._theorem_functions.execution import intervals
 from verify_rates.checks._theorem_functions.execution.cases import COUNT
-from verify_rates.checks._theorem_functions.execution.digits import Namespace, replacing
+from verify_rates.checks._theorem_functions.execution.digits import clear_caches, replacing
 from verify_rates.checks._theorem_functions.execution.functions import Skip
+from verify_rates.checks._theorem_functions.execution.intervals import Interval, Undecided, enclose
 from verify_rates.checks._theorem_functions.search.findings import FEWEST_CASES, Finding, Growth
 from verify_rates.checks._theorem_functions.search.runner import Runner
 
 DIRECTIONS = 600
 POWERS = (0, 0, 0, 1, 1, 2, 3, 4, 6, 9, 14)
-NEAR, FAR = 12, 100  # the digits of s: to screen a direction, and to confirm it
+NEAR, FAR = 12, 100  # the digits of s: to screen a direction, and to read its powers
+SQUARINGS = (NEAR, FAR // 2, FAR, 2 * FAR)  # each must gain, since a bounded 2^ceil(log2 T)/T gains now and then
 LEAST_GAIN = 1.3  # of left/right when s is squared; the root of a logarithm gains 1.41
 LEAST_POWER, MOST_POWER = 0.015, 100  # of s; beyond these the growth is that of a logarithm or an exponential
-LARGEST_ROUNDED = 1e15  # rounding changes no order beyond it, and mpmath is slow with huge whole exponents
-
-
-mp = MPContext()  # our own, so that its precision and its floor division affect nobody else
-
-
-def _round(rule: Callable[[mpf], mpf]) -> Callable[[mpf], mpf]:
-    return lambda x: rule(x) if x < LARGEST_ROUNDED else x
-
-
-_LIBRARY = {name: getattr(mp, name) for name in ("sqrt", "cbrt", "exp", "log", "log10", "log1p", "e", "pi", "inf")}
-_LIBRARY |= {"ceil": _round(mp.ceil), "floor": _round(mp.floor), "log2": lambda x: mp.log(x, 2)}
-_LIBRARY |= {"minimum": min, "maximum": max, "power": pow, "pow": pow}
-mp.mpf.__floordiv__ = lambda a, b: _LIBRARY["floor"](a / b)
-
-
-def _list_stand_ins(space: Namespace) -> Namespace:
-    """Put mpmath in place of math and NumPy.  A function that calls ``range`` runs a method, and is no formula."""
-    originals = {id(getattr(module, name, mp)): new for module in (math, np) for name, new in _LIBRARY.items()}
-    originals |= {id(module): SimpleNamespace(**_LIBRARY) for module in (math, np)}
-    libraries = {name: originals[id(thing)] for name, thing in space.items() if id(thing) in originals}
-    return {"range": None, "float": mp.mpf, "int": _LIBRARY["floor"], **libraries}
+LEAST_BITS, BITS_PER_DIGIT = 300, 7  # twice the bits of each choice x, so that 1 - 1/x^2 differs from 1
+REFINEMENTS = (1, 4, 16)  # multiples of that precision, which are tried in turn
+MOST_OPEN = 5  # after so many open directions, more digits are not worth their time
 
 
 class _FormulaLet:
     """The words of ``let`` that a formula needs, at s = 10^digits.  Any other word raises AttributeError."""
 
-    def __init__(self, fixed: Mapping[str, float], powers: dict[str, int], digits: float) -> None:
-        self._fixed, self._powers, self._digits = fixed, powers, digits
-        self.values: dict[str, mpf] = {}
-        self.ratios: dict[str, mpf] = {}
+    def __init__(self, statement: str, fixed: Mapping[str, float], powers: dict[str, int], digits: float) -> None:
+        self._statement, self._fixed, self._powers, self._digits = statement, fixed, powers, digits
+        self.values: dict[str, arb] = {}
+        self.at_limit: list[str] = []  # the choices that stay next to a lower limit which moves
+        self.ratio = enclose(0)
 
-    def real(self, name: str, **limits: mpf) -> mpf:
-        low = max([limits[key] for key in ("above", "at_least") if key in limits], default=0)
-        high = min(limits.get("below", mp.inf), limits.get("at_most", mp.inf))
-        digits = self._powers.get(name, 0) * self._digits
-        mp.prec += int(7 * abs(digits))  # twice its bits, so that 1 - 1/x^2 still differs from 1
-        odds = mp.exp(digits * math.log(10))
-        if high < mp.inf:
+    def real(self, name: str, **limits: Interval) -> Interval:
+        low = intervals.maximum([limits[key] for key in ("above", "at_least") if key in limits] or [0])
+        high = intervals.minimum(limits.get("below", math.inf), limits.get("at_most", math.inf))
+        odds = enclose(10) ** (self._powers.get(name, 0) * self._digits)
+        if high < math.inf:
             value = (low + high * odds) / (1 + odds)
+        elif odds < 1 and isinstance(limits.get("above"), Interval):  # a denominator may vanish at a strict limit
+            value = low + (abs(low) or 1) * odds
+            self.at_limit.append(name)
         else:
             value = low + (abs(low) * max(1, odds) or odds)
-        self.values[name] = mp.mpf(self._fixed.get(name, value))
-        self.assume(low <= self._fixed.get(name, low) <= high)
-        return self.values[name]
+        self.assume(low <= high)
+        if name in self._fixed:
+            value = enclose(self._fixed[name])
+            self.assume(low <= value <= high)
+        self.values[name] = value.high
+        return value
 
-    def integer(self, name: str, at_least: mpf = 1, at_most: mpf = mp.inf) -> mpf:
-        value = self.real(name, at_least=_LIBRARY["ceil"](at_least), at_most=_LIBRARY["floor"](at_most))
-        self.values[name] = _round(mp.nint)(value)
-        return self.values[name]
+    def integer(self, name: str, at_least: Interval | float = 1, at_most: Interval | float = math.inf) -> Interval:
+        """Return one whole number that surely lies within the limits."""
+        low, high = intervals.ceil(at_least).high, enclose(at_most).low
+        high = intervals.floor(at_most).low if high.is_finite() else high
+        value = round(self.real(name, at_least=Interval(low, low), at_most=Interval(high, high))).high
+        if self._powers.get(name, 0) < 0 and not high.is_finite() and isinstance(at_least, Interval):
+            value = (low + 1).upper()  # at the limit itself, a vanishing denominator would give no number
+            self.at_limit.append(name)
+        self.values[name] = value = min(value, high)
+        return Interval(value, value)
 
     def assume(self, condition: bool) -> None:
         if not np.all(condition):
             raise Skip
 
-    def order(self, name: str, left: mpf, right: mpf | list[mpf], *, over: object) -> None:
-        total = sum(right) if isinstance(right, (list, tuple)) else right
-        if total > 0 and left > 0:
-            self.ratios[name] = max(self.ratios.get(name, 0), mp.mpf(left) / total)
+    def order(self, name: str, left: Interval, right: Interval | list[Interval], *, over: object) -> None:
+        total = enclose(sum(right) if isinstance(right, (list, tuple)) else right)
+        if name == self._statement and total > 0:
+            self.ratio = intervals.maximum(self.ratio, left / total)
 
-    def claim(self, name: str, left: mpf, right: mpf | list[mpf]) -> None:
+    def claim(self, name: str, left: Interval, right: Interval | list[Interval]) -> None:
         """Leave explicit bounds to the other searches."""
 
     equal = claim
@@ -94,52 +90,84 @@ class _FormulaLet:
 
 def compare_formulas(runner: Runner, finding: Finding) -> None:
     """Settle an order if its function only computes with integers and reals.  Otherwise leave it as it is."""
-    name, rng, cases = finding.statement.name, Random(0), 0
-    signs = [(1,) if runner.choices[one].range == COUNT else (1, -1) for one in finding.parameters]
+    directions = _list_directions([runner.choices[one].range == COUNT for one in finding.parameters])
+    cases = left_open = 0
+    for powers in directions:
+        named = dict(zip(finding.parameters, powers, strict=True))
+        for refinement in REFINEMENTS if left_open < MOST_OPEN else REFINEMENTS[:1]:
+            evaluate = cache(partial(_evaluate, runner, finding.statement.name, named, refinement))
+            try:
+                if all(_gains(evaluate(digits).ratio, evaluate(2 * digits).ratio) for digits in SQUARINGS):
+                    finding.growth, finding.is_formula = _describe_growth(evaluate), True
+                    return
+            except Undecided:
+                continue
+            except Exception:  # it needs more than formulas; the other searches report a mistake in it
+                return
+            cases += evaluate(NEAR).ratio.high > 0
+            break
+        else:
+            left_open += 1
+    finding.is_formula = cases + left_open > min(FEWEST_CASES, len(directions) / 3)
+    finding.cases += cases
+    finding.open_directions = left_open
+
+
+def _list_directions(are_counts: Sequence[bool]) -> list[tuple[int, ...]]:
+    """Return powers of s, the simplest first.  A count that rests is twice its lower limit, and later next to it."""
+    rng = Random(0)
+    signs = [(1,) if is_count else (1, -1) for is_count in are_counts]
     draws = [tuple(rng.choice(POWERS) * rng.choice(ways) for ways in signs) for _ in range(DIRECTIONS)]
     axes = [tuple(way * (j == k) for j in range(len(signs))) for k, ways in enumerate(signs) for way in ways]
-    directions = sorted({*axes, *draws}, key=lambda powers: (sum(map(abs, powers)), powers))
-    try:
-        for powers in directions:
-            evaluate = partial(_evaluate, runner, dict(zip(finding.parameters, powers, strict=True)))
-            if gain := _measure_gain(evaluate(NEAR), evaluate(2 * NEAR), name):
-                cases += 1
-            if gain > LEAST_GAIN and (growth := _confirm_growth(evaluate, name)):
-                finding.growth, finding.is_formula = growth, True
-                return
-    except Exception:  # it needs more than formulas; the other searches report a mistake in it
-        return
-    finding.is_formula = cases > min(FEWEST_CASES, len(directions) / 2)
-    finding.cases += cases
+    inside = sorted({*axes, *draws}, key=lambda powers: (sum(map(abs, powers)), powers))
+    at_limits = [tuple(-1 if are_counts[k] and not power else power for k, power in enumerate(one)) for one in inside]
+    return list(dict.fromkeys(inside + at_limits))
 
 
-def _evaluate(runner: Runner, powers: dict[str, int], digits: float) -> _FormulaLet:
-    let = _FormulaLet(runner.theorem.fixed, powers, digits)
+def _evaluate(runner: Runner, name: str, powers: dict[str, int], refinement: int, digits: float) -> _FormulaLet:
+    """The ratio stays 0 if the case breaks an assumption or has no value."""
+    let = _FormulaLet(name, runner.theorem.fixed, powers, digits)
+    bits = refinement * int(LEAST_BITS + BITS_PER_DIGIT * digits * sum(map(abs, powers.values())))
+    intervals.ALLOWS_TIES.set(refinement == REFINEMENTS[-1])
     try:
-        with mp.workdps(30), replacing(runner.namespaces, _list_stand_ins):
+        with ctx.workprec(bits), replacing(runner.namespaces, intervals.list_stand_ins):
             runner.theorem(let)
     except (Skip, ZeroDivisionError):
-        let.ratios.clear()
+        let.ratio = enclose(0)
+    finally:
+        clear_caches(runner.namespaces)
     return let
 
 
-def _measure_gain(near: _FormulaLet, far: _FormulaLet, name: str) -> mpf:
-    return far.ratios.get(name, 0) / near.ratios.get(name, mp.inf)
+def _gains(near: Interval, far: Interval) -> bool:
+    """True if left/right surely grows, and False if not even its upper end does."""
+    if near.high == 0 or far.high <= LEAST_GAIN * near.high:
+        return False
+    if far.low > LEAST_GAIN * near.high:
+        return True
+    raise Undecided
 
 
-def _confirm_growth(evaluate: Callable[[float], _FormulaLet], name: str) -> Growth | None:
+def _describe_growth(evaluate: Callable[[float], _FormulaLet]) -> Growth:
     """Return the family with its powers, and a few members that doubles can hold."""
+
+    def power_of(gain: arb) -> float:
+        return float(abs(gain).log()) / math.log(10) / FAR
+
     near, far = evaluate(FAR), evaluate(2 * FAR)
-    if (gain := _measure_gain(near, far, name)) < LEAST_GAIN:
-        return None
-    excess = float(mp.log10(gain) / FAR)
+    excess = power_of(far.ratio.low / near.ratio.low)
     speed = "logarithmically" if excess < LEAST_POWER else f"like s^{excess:.2g}".removesuffix("^1")
     speed = "faster than any power of s" if excess > MOST_POWER else speed
-    powers = {one: float(mp.log10(abs(far.values[one] / value)) / FAR) for one, value in near.values.items() if value}
+    powers = {one: power_of(far.values[one] / value) for one, value in near.values.items() if value != 0}
     moves = [f"{one} ~ s^{power:.3g}".removesuffix("^1") for one, power in powers.items() if abs(power) > LEAST_POWER]
     law = f"left/right grows {speed} along {', '.join(moves) or 'a family that comes within 1/s of a limit'}"
+    law += "".join(f", with {one} just above its lower limit" for one in far.at_limit)
 
     stride = min(3, 60 / max(1, *map(abs, powers.values())))
-    members = [let for k in range(1, 5) if name in (let := evaluate(k * stride)).ratios] or [near]
+    members = []
+    for k in range(1, 5):
+        with suppress(Undecided):
+            members.append(evaluate(k * stride))
+    members = [let for let in members if let.ratio.low > 0] or [near]
     values: list[dict[str, object]] = [{one: float(value) for one, value in let.values.items()} for let in members]
-    return Growth(values, [float(min(let.ratios[name], 1e100)) for let in members], is_exact=True, law=law)
+    return Growth(values, [float(min(let.ratio.low, 1e100)) for let in members], is_exact=True, law=law)
