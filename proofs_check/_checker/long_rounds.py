@@ -55,7 +55,7 @@ from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fract
 LEAD_STEPS = 2  # of the run are in the closing
 MAX_LINKS = 2000  # inequalities of all pieces
 SETTLED_BLOCKS = (0, 1)
-LINK_CONDITIONS = ("pair", "noise")  # they hold for each worker
+LINK_CONDITIONS = ("pair", "noise")  # they hold for each worker; of their constants, only the mean counts
 Storage = list[list[Fraction]]  # the weights of S, for each coefficient of its polynomials
 
 

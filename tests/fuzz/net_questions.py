@@ -54,6 +54,7 @@ ARGUMENTS = {
     "pl": {"functions": "smooth", "pl": MU},
     "noise": {"sigma2": 1},
     "growing noise": {"sigma2": 1, "noise_growth": 4},
+    "noise at x*": {"sigma2": 1, "expected_smoothness": 1},
     "dissimilar": {"zeta2_sup": 1, "dissimilarity": 0.25},
     "zeta2_star": {"zeta2_star": 1},
     "zeta2_sup": {"zeta2_sup": 1},
@@ -82,7 +83,7 @@ OF_STEPS = (*STAGES, *GRADIENTS, *OWN_MODELS, "robust", "copy at 0", "twice", "s
 
 NONCONVEX = ("nonconvex", "pl")
 CLASSES = ("strongly convex", "convex", *NONCONVEX)
-NOISES = ("noise", "exact", "growing noise")
+NOISES = ("noise", "exact", "growing noise", "noise at x*")
 HETEROGENEITIES = ("zeta2_star", "zeta2_sup", "G2", "unlike", "dissimilar")
 GOALS = ("tuned", "rounds", "schedule", "other measure")
 SETTINGS = (CLASSES, NOISES, HETEROGENEITIES, GOALS)
@@ -100,7 +101,7 @@ EXCLUSIVE = (  # a question has at most one feature of each group
     ("sample", "sampled"),
     *(("robust", name) for name in OWN_MODELS),  # it takes the place of the server's mean
     *(("stale", name) for name in (*OWN_MODELS, "copy at 0")),  # it reads a shared model
-    *((name, "zeta2_star") for name in NONCONVEX),  # they have no x*
+    *itertools.product(NONCONVEX, ("zeta2_star", "noise at x*")),  # they have no x*
     *((name, "G2") for name in ("strongly convex", "pl")),  # no function has both everywhere
 )
 

@@ -117,11 +117,15 @@ class Functions:
         y, piece = self._coordinates(x)
         return turned(self.outer * y + (self.inner - self.outer) * piece, self.cos, -self.sin) + self.slopes
 
-    def gap(self, x):
-        """Of the mean function.  It is exact for convex functions, and else too large, which only raises F0."""
+    def above_tangents(self, x):
+        """Each worker's value, less that of its tangent at x*."""
         y, piece = self._coordinates(x)
         values = self.outer * y * y / 2 + (self.inner - self.outer) * piece * (y - piece / 2)
-        return values.sum(0).mean(0) - self.below_infimum
+        return values.sum(0)
+
+    def gap(self, x):
+        """Of the mean function.  It is exact for convex functions, and else too large, which only raises F0."""
+        return self.above_tangents(x).mean(0) - self.below_infimum
 
     def proximal_points(self, v, gamma):
         y = turned(v - gamma * self.slopes - self.minimiser, self.cos, self.sin)
@@ -177,17 +181,30 @@ class Operations:
     def full_grad(self, x):
         return self.functions.gradients(x)
 
-    def grad(self, x):
-        g, sigma2 = self.full_grad(x), self.printed.number(r"noise\|\|\^2 <= #")
+    def _variance(self, x, g):
+        """The largest that the text allows; None without noise.  Where it bounds a mean, one worker may have it all."""
+        if smoothness := self.printed.number(r"noise\|\|\^2 <= s_i \+ 2 \* #"):
+            is_first = (np.arange(WORKERS) == 0)[:, None, None]
+            shares = 1 + self.genes["uneven noise"] * (WORKERS * is_first - 1)
+            at_minimiser = shares * self.printed.number("s_i whose mean is at most #")
+            if self.printed.says("one random function"):  # ``grad_pair`` adds the same noise at both points
+                return at_minimiser
+            return at_minimiser + 2 * smoothness * np.maximum(self.functions.above_tangents(x), 0)
+        sigma2 = self.printed.number(r"noise\|\|\^2 <= #")
         growth = self.printed.number(r"noise\|\|\^2 <= \S+ \+ #") or 0
-        if not (sigma2 or growth):
+        return sigma2 + growth * length(g) ** 2 if sigma2 or growth else None
+
+    def grad(self, x):
+        g = self.full_grad(x)
+        variance = self._variance(x, g)
+        if variance is None:
             return g
         self.noise = self._skewed(WORKERS) if self.coming_noise is None else self.coming_noise
         self.coming_noise = None
         if self.sample_size and not self.printed.says("includes the noise that the step has drawn"):
             ranks = (self.noise + ROUNDING * self.dice).argsort(0).argsort(0)
             self.drawn = ranks < self.sample_size  # it is still uniform, and independent of the earlier steps
-        return g + (sigma2 + growth * length(g) ** 2) ** 0.5 * self.noise * self._direction(g, "noise")
+        return g + variance**0.5 * self.noise * self._direction(g, "noise")
 
     def uneven_grad(self, x, count, weight):
         return self.grad(x) * np.where(np.arange(WORKERS) < count, weight, 1)[:, None, None]

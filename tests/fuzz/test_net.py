@@ -66,6 +66,8 @@ def test_no_bound_for_any_pair_of_features_is_beaten():
         ("noise, sampled, strongly convex", ", which includes the noise that the step has drawn so far", ""),
         ("exact, stale, strongly convex", "at most tau rounds before", "any round before"),
         ("growing noise, strongly convex", "+ 4 ||grad f_i", "+ 60 ||grad f_i"),
+        ("noise at x*, strongly convex", "+ 2 * 1 *", "+ 2 * 40 *"),
+        ("noise at x*, strongly convex", "mean is at most 1", "mean is at most 2"),
         ("noise, schedule, strongly convex", "noise||^2 <= 1", "noise||^2 <= 4"),
     ],
 )

@@ -271,11 +271,16 @@ class Concrete(Run):
             for point, noise in self.noises[number].items():
                 self.bind(noise, self._noise_at(self.of(self.points[point].x)))
         if word in ("grad", "same_grad"):
-            self.bind(change, self._noise_at(x) * self._growth(exact))
+            self.bind(change, self._noise_at(x) * self._growth(x, exact))
             self.true["sigma2"] = max(self.true["sigma2"], float(size(self._noise_at(x)).max() ** 2))
 
-    def _growth(self, g):
-        """The factor that takes a noise of the size SIGMA to its bound at the gradient g."""
+    def _growth(self, x, g):
+        """The factor that takes a noise of the size SIGMA to its bound at the point x with the gradient g."""
+        if smoothness := float(self.problem.constants.get("expected_smoothness", 0)):
+            f, star = self.case.functions[OWN], self.case.minimiser
+            above_tangent = f.value(x) - f.value(star) - (f.gradient(star) * (x - star)).sum(-1)
+            shares = WORKERS * (np.arange(WORKERS) == 0)  # one worker has all the noise at x*
+            return np.sqrt(shares + 2 * smoothness * above_tangent / SIGMA**2)[..., None]
         return np.sqrt(1 + float(self.problem.constants.get("noise_growth", 0)) * (size(g) / SIGMA) ** 2)
 
     def _noise_at(self, x):
@@ -341,7 +346,7 @@ class Concrete(Run):
         for j in range(H):
             points.append(state[0])
             g = gradient(state[0])
-            noises.append(on_axis(self.drawn, all_signs[:, j]) * SIGMA * unit(g) * self._growth(g))
+            noises.append(on_axis(self.drawn, all_signs[:, j]) * SIGMA * unit(g) * self._growth(state[0], g))
             registers = [None, *state, g + noises[-1]]
             state = [sum(float(c) * registers[k] for k, c in row[MEAN].items()) for row in self.local.vectors]
         index = self._draw(list(itertools.product(range(H), repeat=WORKERS)))

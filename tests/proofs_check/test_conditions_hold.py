@@ -238,6 +238,7 @@ def of_directed_graph():
     return {name: [str(Fraction(c + 1e-6)) for c in pair] for name, pair in pairs.items()}
 
 
+AT_MINIMISER = {"sigma2": "1/4", "expected_smoothness": "50"}
 CASES = {
     f"{name}{', one for all' * alike}": of_class(name, alike)
     for name in NAMES
@@ -285,10 +286,17 @@ CASES = {
     "clipping of growing noise": nonconvex({"d": "4", "noise_growth": "300"}, CLIPPED, scale=0.1),
     "local steps with growing noise": local_steps([{1: "1", 3: "-1/10"}, {2: "1"}], noise_growth="50"),
     "momentum with growing noise": local_steps([{1: "1", 2: "-1/20"}, {2: "1/2", 3: "1"}], noise_growth="50"),
+    "expected smoothness": strongly_convex(AT_MINIMISER, NOISY),
+    "clipping with expected smoothness": strongly_convex(AT_MINIMISER | {"d": "4"}, CLIPPED),
+    "local steps with expected smoothness": local_steps([{1: "1", 3: "-1/10"}, {2: "1"}], **AT_MINIMISER),
+    "momentum with expected smoothness": local_steps([{1: "1", 2: "-1/20"}, {2: "1/2", 3: "1"}], **AT_MINIMISER),
     "dissimilar": Case(
         SMOOTH | {"zeta2_sup": "0", "dissimilarity": "2/3"}, [NOISY], [multiples()], MINIMISER, {"zeta2_sup": 0}
     ),
 }
+CASES["a sum with expected smoothness"] = replace(
+    CASES["a sum"], problem=CASES["a sum"].problem | AT_MINIMISER, steps=[NOISY]
+)
 
 # --- all rows ---
 
@@ -345,6 +353,20 @@ def largest_excesses(name):
 def test_every_admitted_row_holds(name):
     found = largest_excesses(name)
     assert found and not {condition: excess for condition, excess in found.items() if excess > ROUNDING}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "condition"), [("", "noise"), ("a sum with ", "noise"), ("local steps with ", "local noise")]
+)
+def test_expected_smoothness_is_attained(name, condition):
+    assert largest_excesses(f"{name}expected smoothness")[condition] == pytest.approx(0, abs=ROUNDING)
+
+
+@pytest.mark.slow
+def test_a_clipped_noise_needs_a_bounded_variance():
+    assert "noisy call" in largest_excesses("clipping")
+    assert "noisy call" not in largest_excesses("clipping with expected smoothness")
 
 
 @pytest.mark.slow

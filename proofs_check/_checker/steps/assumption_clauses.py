@@ -211,7 +211,8 @@ def _of_compressors(problem: Problem) -> Iterator[Assumed]:
 
 def _workers_draw(problem: Problem) -> bool:
     """Whether a call may draw something that is not 0: noise, the error of an unbiased compressor, or a result."""
-    is_exact = problem.constants.get("sigma2") == 0 and "noise_growth" not in problem.constants
+    may_grow = "noise_growth" in problem.constants or "expected_smoothness" in problem.constants
+    is_exact = problem.constants.get("sigma2") == 0 and not may_grow
     has_noise = not (is_exact or problem.words.isdisjoint(NOISY))
     is_unbiased = any(link.get("omega") for link in (problem.constants, problem.downlink or {}))
     operator_draws = any(problem.operators.draws(spec) for spec in problem.specs)
@@ -220,7 +221,11 @@ def _workers_draw(problem: Problem) -> bool:
 
 def _of_draws(problem: Problem) -> Iterator[Assumed]:
     """The noise, the independence of the workers, coins and samples, and what a step leaves open."""
-    yield from _maybe_growing(problem, "sigma2")
+    if "expected_smoothness" in problem.constants:  # sigma2 alone is no bound, so what assumes that clause is refused
+        growth = bracketed(problem.written["expected_smoothness"])
+        yield _clause("expected_smoothness", problem.written["sigma2"], growth=growth)
+    else:
+        yield from _maybe_growing(problem, "sigma2")
     if "sigma2" not in problem.constants and not problem.words.isdisjoint(NOISY):
         yield _clause("unbiased noise")
     yield from _stated(problem, "L_sample", row="convex samples" if problem.convex else "")

@@ -93,7 +93,7 @@ class Drifted(NamedTuple):
     u: Vector
     drift: Drift
     noise: Vector
-    gradient: Vector  # at the random step J
+    point: int  # of the random step J
 
 
 class Running:
@@ -141,6 +141,7 @@ class Running:
         self.drifts: dict[int, Drifted] = {}  # by call
         self.local_mean = ZERO  # the latest mean of local gradients, without noise
         self.local_gradient = ZERO  # and the one at the random step J
+        self.local_point = 0  # the number of x_J; a summed round begins with the call that sets it
         self.in_flight: dict[tuple[int, ...], list[tuple[Number, Vector]]] = {}  # squares; only a descent has any
         self.initial: Form | None = None  # it defines D
         self.first_point: Vector | None = None  # x_0, in a run that begins at the first state
@@ -511,7 +512,7 @@ class Running:
             result = u = self.unknown(self.joint_past([*inputs, self.local_mean]))
             noise = ZERO
         with_gradient = [(c, b, added((1, still), (b, self.local_gradient))) for c, b, still in terms]
-        self.drifts[len(self.calls)] = Drifted(u, drift._replace(terms=with_gradient), noise, self.local_gradient)
+        self.drifts[len(self.calls)] = Drifted(u, drift._replace(terms=with_gradient), noise, self.local_point)
         self.calls.append(Made(word, v, result))
         return result
 
@@ -526,7 +527,8 @@ class Running:
         pick = self.draw(inputs)
         self.local_gradient = added((1, self.local_mean), (1, pick))
         u = self.unknown(self.past(pick))
-        self.asked.add(len(self.points))
+        self.local_point = len(self.points)
+        self.asked.add(self.local_point)
         self.points.append(Point(added((1, x), (1, u)), self.local_gradient))
         return added((1, self.local_mean), (1, noise)), u, noise
 

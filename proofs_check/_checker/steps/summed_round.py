@@ -42,7 +42,7 @@ is its expectation at x_0 + u, where u meets the drift condition.  It has a hypo
     one model      The gradient is taken at one field x that moves, the measure reads no other field, and the lag is 0.
 
 If the noise grows with the gradient, s2 gains M |g(x_J)|^2/H in the bound on e, and twice that in T.  Lemma H3 is then
-refused.
+refused.  With expected smoothness, the same holds for its growth at x_J.
 
 ``summed_round`` tests the hypotheses on the problem, and ``Summed`` those on the two steps.  It then applies ``_plain``
 (H1), ``_with_momentum`` (H2) or ``_with_weights`` (H3), and ``_rewritten`` joins the last step.  ``inside`` is H4.

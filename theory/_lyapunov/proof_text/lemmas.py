@@ -44,7 +44,7 @@ PROXIMAL = (
     rf"$(1 - 8\,b^2 L^2)\,\mathbb E\|x_J - x_0\|^2 \le 2\,T(v, b)$, where ${SIZE}W$. "
 )
 GROWING = (
-    r"The noise grows with the gradient. Let $\Gamma$ be the expectation of the second term of its bound at $x_J$. "
+    r"The noise depends on the point. Let $\Gamma$ be the expectation of the second term of its bound at $x_J$. "
     r"Then $\sigma^2$ stands for $\sigma^2 + \Gamma$ in that variance, and for $\sigma^2 + 2 \Gamma$ in $T$. "
 )
 GROWING_FOR_EVERY_H = r"The proof bounds $\Gamma/H$ by $\Gamma$. "
@@ -146,7 +146,7 @@ def _of_local_steps(scripted: ScriptedRound, is_inside: bool, is_for_every_H: bo
         text, names = EQUAL_WEIGHTS + MOMENTUM, ["H1", "H2"]
     else:
         text, names = EQUAL_WEIGHTS + DRIFT, ["H1"]
-    if scripted.setting.noise_growth:
+    if scripted.setting.noise_grows:
         text += GROWING + GROWING_FOR_EVERY_H if is_for_every_H else GROWING
         names.append("H6")
     text += ONE_STEP

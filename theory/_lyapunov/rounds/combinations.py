@@ -147,6 +147,11 @@ FEATURES = (
         dict.fromkeys((SCHEDULE, LONG), "only the last state is bounded"),
         lambda _, take: take not in (None, "last"),
     ),
+    Feature(
+        "noise with expected smoothness",
+        {LETTERS: "its lemmas bound the noise by sigma2 and noise_growth alone"},
+        lambda question, _: question.setting.expected_smoothness,
+    ),
     Feature("a measure of your own", {SCHEDULE: "it bounds the distance, the gap or the gradient"}, _has_own_measure),
     Feature(
         "graphs that change",

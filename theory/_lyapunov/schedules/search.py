@@ -215,7 +215,7 @@ class ScheduleSearch:
         proof = self._with_falling_noise() if self.round.slowing == 1 else self._with_a_floor()
         if proof is None and self.round.slowing == 1 and self.round.participation != 1:
             proof = self._with_falling_noise(small_draws=("sample",))
-        if proof is None and self.round.slowing == 1 and self.round.setting.noise_growth:
+        if proof is None and self.round.slowing == 1 and self.round.setting.noise_grows:
             proof = self._with_falling_noise(small_draws=("sample", "noise"))
         if proof is None:
             raise NoProof(f"no Lyapunov function was found, which does not show divergence. {self._advice()}")

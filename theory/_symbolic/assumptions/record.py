@@ -61,7 +61,7 @@ class Record:
     @property
     def noisy(self) -> bool:
         """Whether the gradients have noise."""
-        return bool(self.constant("sigma2") or self.constant("noise_growth"))
+        return bool(self.constant("sigma2") or self.constant("noise_growth") or self.constant("expected_smoothness"))
 
     @property
     def unbiased(self) -> bool:

@@ -157,6 +157,7 @@ def _of_one_kind(setting: Setting) -> Setting:
         omega=None,
         sigma2=ZERO,
         noise_growth=None,
+        expected_smoothness=None,
         sampled=None,
     )
 

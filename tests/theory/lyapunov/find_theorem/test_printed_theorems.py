@@ -329,7 +329,7 @@ TWO_VALUES = {  # the method, and two questions
 
 
 def test_every_constant_is_asked_at_two_values():
-    assert TWO_VALUES.keys() >= CONSTANTS.keys() - {"fade"}  # only linear rates have it, and these get no formula
+    assert TWO_VALUES.keys() >= CONSTANTS.keys() - {"fade", "expected_smoothness"}  # their rates get no formula
 
 
 @pytest.mark.exhaustive
