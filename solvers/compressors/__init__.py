@@ -316,12 +316,22 @@ def get_compressor(spec: Any, d: int | None = None) -> Any:
         raise UsageError(ONLY_ONE)
     if isinstance(spec, str):
         return _parsed(spec, d)
+    _refuse_schedule(spec)
     needed = ("constants", "bits", "message_bits", "compiled", "__call__")
     if isinstance(spec, type) or not all(callable(getattr(spec, member, None)) for member in needed):
         raise UsageError(
             f"a compressor is a text such as 'topk(k=12)' or an object with {', '.join(needed)}, not {spec!r}."
         )
     return spec
+
+
+def _refuse_schedule(spec: object) -> None:
+    """A list or a function of the step is how other arguments change during a run."""
+    if not isinstance(spec, str | type) and not hasattr(spec, "constants"):
+        raise UsageError(
+            f"a compressor is a text such as 'topk(k=12)' or made by vr.compressor, not a {type(spec).__name__}; "
+            "it changes during a run only for deco_sgd, in compare with a trace."
+        )
 
 
 def _of_each_link(spec: object, d: int | None) -> TwoWay[Compressor] | None:

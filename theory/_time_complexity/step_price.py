@@ -40,6 +40,7 @@ from verify_rates.theory._timeline.warm_up import seconds_by_step, warm_up_of
 
 NEEDED = ("compute", "latency", "bandwidth", "size")
 ARGUMENTS = inspect.signature(timeline).parameters.keys() - {"method", "hyper", "steps"}
+INSTANT = 1e30  # bit/s; a link on which sending takes no time
 ROUNDING = 1e-12  # relative, of a share that was computed as k/d
 WORTH_A_NOTE = 2  # the factor by which a default may differ from that of ``compare`` without a word
 OTHER_PRICE = 1.25  # the factor from which an answer names the price of a real exchange
@@ -146,7 +147,7 @@ class Network:
         pace = self.seconds_at(method, steady)
         if not (warm_up.steps and self.follows_steps(method, first)):
             return steps * pace
-        early = np.minimum(steps, warm_up.steps)
+        early = np.minimum(steps, warm_up.steps).astype(int)
         return self.seconds_by_step(method, steady, first, int(early.max()))[early] + (steps - early) * pace
 
     def follows_steps(self, method: Method, h: Hyper) -> bool:

@@ -149,12 +149,11 @@ class Wording:
             yield f"it needs {provisos} below a small constant"
         for name, border in self.borders(latex).items():
             yield f"the {name} outweighs the computation if {math(border)}"
-        if self.is_hidden:
-            yield f"the order is reached by {equal(self.rule(latex))}; so the link is hidden, up to a constant"
-        elif self.order.law.settings:
-            yield f"the order is reached by {equal(self.rule(latex))}"
-            if self.order.hiding:
-                yield f"hiding the link by {equal(self._texts(self.order.hiding, latex))} does not always reach it"
+        if latex and self.order.law.settings:  # a terminal gives each setting a line
+            hidden = "; so the link is hidden, up to a constant" if self.is_hidden else ""
+            yield f"the order is reached by {equal(self.rule(latex))}{hidden}"
+        if self.order.law.settings and self.order.hiding and not self.is_hidden:
+            yield f"hiding the link by {equal(self._texts(self.order.hiding, latex))} does not always reach it"
         if self.plain:
             terms = (term for terms in Wording(self.plain, None)._regimes.values() for term in terms)
             others = listed([math(_written(term, latex)) for term in terms])
@@ -177,6 +176,10 @@ class Wording:
         yield f"{self._of_order('M', latex=False)} seconds reach eps, where M is the largest of these terms:"
         for name, terms in self._regimes.items():
             yield f"  {name + ':':11}{', '.join(term.text() for term in terms)}"
+        if law.settings:
+            hidden = ", which hide the link up to a constant" if self.is_hidden else ""
+            yield f"the order is reached by these settings{hidden}:"
+            yield from (f"  {name} = {text}" for name, text in self.rule().items())
         yield from self._sentences(latex=False)
 
     def blocks(self) -> Iterator[Block]:

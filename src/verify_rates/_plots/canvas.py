@@ -208,4 +208,9 @@ def save(figure: Figure, path: str | Path | None, about: object, series: Sequenc
         return
     field = NOTE_FIELDS.get(Path(path).suffix.lower())
     metadata = {field: json.dumps(without_folders(plain(about)))} if field else None
-    figure.savefig(path, dpi=FILE_DPI, metadata=metadata)
+    if field is None:
+        figure.savefig(path, dpi=FILE_DPI)
+        return
+    drawn = io.BytesIO()  # so that an interrupt leaves an earlier file whole
+    figure.savefig(drawn, format=Path(path).suffix[1:].lower(), dpi=FILE_DPI, metadata=metadata)
+    Path(path).write_bytes(drawn.getvalue())

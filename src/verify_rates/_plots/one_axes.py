@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from matplotlib import pyplot
 from matplotlib.artist import Artist
 from matplotlib.figure import Figure
 from matplotlib.legend import Legend
@@ -17,6 +18,11 @@ class FigureOfOneAxes(Figure):
         if name.startswith("_") or name == "axes" or not self.axes:
             raise AttributeError(name)
         return getattr(self.axes[0], name)
+
+    def _repr_mimebundle_(self, **_: object) -> None:
+        """A notebook is about to show it as a cell's result, so pyplot must not show it again when the cell ends."""
+        if "inline" in pyplot.get_backend():
+            pyplot.close(self)
 
     def legend(self, *arguments: Any, **options: Any) -> Legend:  # Any: they are passed on
         return self.axes[0].legend(*arguments, **options)

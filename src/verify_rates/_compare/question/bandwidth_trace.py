@@ -102,6 +102,14 @@ class Recording:
             yield "The latency follows the trace too, and the tables have its mean"
 
 
+def require_fixed_speeds(bandwidths: tuple[float, ...], random_times: object) -> None:
+    """Refuse the workers' speeds that are not timed along a trace."""
+    if bandwidths:
+        raise UsageError("all links follow the trace alike; leave relative_bandwidth or the trace out.")
+    if random_times:
+        raise UsageError("random compute times are not followed on a trace; give a fixed time, or leave the trace out.")
+
+
 def _without_measured_rows(bandwidth: Range) -> Range:
     """Return a plain number for a measured bandwidth.
 

@@ -11,7 +11,8 @@ computes and sends.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+import math
+from collections.abc import Callable, Collection, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
@@ -45,11 +46,13 @@ from verify_rates.solvers._models import method_on
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import Method, _BuiltIn, get_method
+from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
 
+DEFAULT_COMPUTE, DEFAULT_SIZE = "10ms", "50MB"  # of a batch, and of the timed model
 SGD = _BuiltIn("gd")
 STOCHASTIC_OPERATIONS = frozenset({"grad", "grad_pair", "uneven_grad"})
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
@@ -180,12 +183,7 @@ class Experiment:
     @cached_property
     def full_gradient_batches(self) -> float:
         """The cost of one gradient, in batches.  It is 1, unless the method takes only full gradients."""
-        problem, operations = self.task.problem, self.entry.operations
-        batch = getattr(problem, "batch", None)
-        if not batch or "full_grad" not in operations or STOCHASTIC_OPERATIONS & operations:
-            return 1.0
-        samples = most_samples(problem)
-        return max(1.0, samples / batch) if samples < np.inf else 1.0
+        return batches_of_gradient(self.task.problem, self.entry.operations)
 
     @cached_property
     def _pieces(self) -> float:
@@ -273,6 +271,21 @@ class Experiment:
         limit = SHORTER * space.seconds_per_step(space.mildest)
         useful = [delta for delta in smaller if space.seconds_per_step(space.mildest | {DELTA: delta}) < limit]
         return delta_setting([largest, *useful])
+
+
+def batches_of_gradient(problem: Oracle, operations: Collection[str]) -> float:
+    """Return the cost of one gradient in batches, for a step with these operations."""
+    batch = getattr(problem, "batch", None)
+    if not batch or "full_grad" not in operations or STOCHASTIC_OPERATIONS.intersection(operations):
+        return 1.0
+    samples = most_samples(problem)
+    return max(1.0, samples / batch) if samples < np.inf else 1.0
+
+
+def default_size(problem: Oracle) -> str:
+    """Return the size of the user's own model, or else the default: a built-in problem only stands for a larger one."""
+    bits = getattr(problem, "model_bits", None)
+    return format_model_size(problem.d, 2 ** round(math.log2(bits / problem.d / 8))) if bits else DEFAULT_SIZE
 
 
 def format_model_size(entries: int, number_bytes: int) -> str:

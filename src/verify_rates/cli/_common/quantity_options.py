@@ -48,7 +48,8 @@ class Measured(click.ParamType):
             for remark in model.remarks:
                 say(f"note: {remark}.")
             return model.d if role == "d" else model
-        if kind in ("fit", "links") and role in ("latency", "bandwidth"):
+        if role in ("latency", "bandwidth") and (kind in ("fit", "links") or _names_a_file(value)):
+            name = name if kind in ("fit", "links") else value
             found = link(name)
             if role not in found:
                 raise UsageError(f"{name} says nothing about the {role}; give it as a number, or from another file.")
@@ -58,6 +59,13 @@ class Measured(click.ParamType):
         if sentence := understood(value, role):
             note(f"note: {param.opts[0] if param else role} {value} is read as {sentence}.")
         return value
+
+
+def _names_a_file(text: str) -> bool:
+    """Whether it is a log, and no quantity.  A file that happens to be called 10ms does not count."""
+    if re.fullmatch(r"[\d.]+(e[-+]?\d+)? ?[^\W\d_]*(/s)?", text):
+        return False
+    return os.path.exists(file_and_rest(text)[0]) or text.lower().endswith((".txt", ".log", ".json", ".csv"))
 
 
 def understood(text: str, role: str) -> str:

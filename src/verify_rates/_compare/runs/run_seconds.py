@@ -1,0 +1,210 @@
+"""The seconds of a run's recorded steps, at the price of ``compare``.
+
+A run may stand for that of a larger model.  Its messages then keep the same share of that model's entries.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from functools import cached_property
+from typing import Any
+
+import numpy as np
+
+from verify_rates._compare.number_formats import format_number, format_quantity
+from verify_rates._compare.question.axes import BANDWIDTH, LATENCY, Link
+from verify_rates._compare.question.bandwidth_trace import STARTS, read_recording, require_fixed_speeds
+from verify_rates._compare.question.messages import Messages
+from verify_rates._compare.question.settings import Choice
+from verify_rates._compare.question.speeds import Speeds, read_speeds
+from verify_rates._compare.runs.costs import describe_exchange
+from verify_rates._compare.runs.experiment import DEFAULT_COMPUTE, batches_of_gradient
+from verify_rates._compare.runs.trace_costs import TraceCosts
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._step_inspection import every_word
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers.compressors._by_tensor import ByTensor
+from verify_rates.solvers.compressors._two_way import TwoWay
+from verify_rates.solvers.method import at
+from verify_rates.theory._notation import units
+from verify_rates.theory._time_complexity.step_price import INSTANT, Network
+from verify_rates.theory._timeline.exchange import table
+from verify_rates.theory._timeline.line import is_simulated, timeline
+from verify_rates.theory._timeline.stragglers import varies
+from verify_rates.theory._timeline.symbolic_timeline import entries_of
+from verify_rates.theory._timeline.tasks.periods import SOME_STEP
+from verify_rates.theory._timeline.warm_up import warm_up_of
+
+ROUNDING = 1e-9  # of a step's time; a shorter wait is none
+AS_RUN = Choice({})  # nothing is left to tune
+
+
+class RunClock:
+    """Turns the steps of a run into seconds.
+
+    ``network`` has arguments of a time line, and those of ``compare`` for a trace and for unequal links.
+    """
+
+    def __init__(self, setup: Setup, network: Mapping[str, object]) -> None:
+        self._setup = setup
+        self._method = setup.as_it_ran().method
+        self._hyper = {name: SOME_STEP if name == "gamma" else value for name, value in setup.hyper.items()}
+        asked: dict = dict(network)
+        latency, bandwidth = asked.get("latency"), asked.get("bandwidth")
+        self._recording = read_recording(asked.pop("trace", None), asked.pop("gaps", None), latency, bandwidth)
+        if self._recording:
+            latency, bandwidth = self._recording.ranges(latency, bandwidth)
+        asked["latency"] = LATENCY if latency is None else latency
+        asked["bandwidth"] = BANDWIDTH if bandwidth is None else bandwidth
+        compute, factors = asked.setdefault("compute", DEFAULT_COMPUTE), asked.pop("relative_bandwidth", None)
+        self._asked = asked
+        self._given = _arguments(setup, asked)
+
+        self._speeds = Speeds(compute, random="", workers=None)
+        if factors is not None or varies(compute) or isinstance(compute, list | tuple):
+            self._speeds = read_speeds(compute, factors, is_sampled=bool(self._given["sampled"]))
+            self._speeds.require_workers([self._given["n"]])
+        self._is_simulated = is_simulated(self._method, self._hyper, self._given | {"compute": self._speeds.mean})
+        if self._is_simulated and (self._recording or factors is not None):
+            raise UsageError("asynchronous workers and a fair link are timed without a trace or a relative bandwidth.")
+        if self._recording:
+            require_fixed_speeds(self._speeds.bandwidths, self._speeds.random)
+
+    @cached_property
+    def _network(self) -> Network:
+        network = Network(**self._given | {"compute": self._speeds.mean, "steps": None})
+        if self._speeds.random:
+            network = network.with_random_times(self._speeds.random, self._speeds.bandwidths)
+        operations = every_word(self._method, at(self._method.hypers(**self._hyper), 0))
+        return network.with_batches(batches_of_gradient(self._setup.problem, operations))
+
+    @cached_property
+    def _on_trace(self) -> TraceCosts:
+        assert self._recording is not None
+        if "gamma" not in self._hyper:
+            raise UsageError(f"a trace times methods with a learning rate gamma, and {self._method.name} has none.")
+        settings = at(self._method.hypers(**self._hyper), 0)._asdict()
+        del settings["gamma"]
+        return TraceCosts(self._method, self._network, lambda _: settings, 1, self._recording)
+
+    def seconds(self, steps: np.ndarray) -> np.ndarray:
+        """Return when each of these numbers of steps is done."""
+        if self._recording is None:
+            return self._on_constant_link(steps)
+        link = _link_of(self._given)
+        longest_first = [self._on_trace.seconds(link, AS_RUN, count) for count in steps[::-1]]  # it serves the others
+        return np.array(longest_first[::-1])
+
+    def seconds_after(self, steps: float) -> float:
+        return steps if math.isinf(steps) else float(self.seconds(np.array([steps], float))[0])
+
+    def _on_constant_link(self, steps: np.ndarray, **changed: float) -> np.ndarray:
+        if self._is_simulated:
+            return steps * self._simulated_pace(changed)
+        try:
+            return self._network.replace(**changed).seconds_until(self._method, self._hyper, steps)
+        except Unsupported:
+            if self._speeds.bandwidths or not varies(self._given["compute"]):
+                raise
+            return steps * self._simulated_pace(changed)  # stragglers, in rounds that do not repeat
+
+    def _simulated_pace(self, changed: Mapping[str, float]) -> float:
+        return timeline(self._method, self._hyper, **{**self._given, **changed}).seconds_per_step
+
+    @cached_property
+    def parts(self) -> dict[str, float]:
+        """The seconds of a step without a network, what the latency adds to them, and what the bandwidth adds then.
+
+        So a latency that a delay hides counts as 0.  The step is a late one, after any warm-up.
+        """
+        warm_up = warm_up_of(self._method, at(self._method.hypers(**self._hyper), 0)).steps
+        ends = np.array([warm_up, warm_up + 1])
+        links: list[dict[str, float]] = [{"latency": 0, "bandwidth": INSTANT}, {"bandwidth": INSTANT}, {}]
+        paces = [np.diff(self._on_constant_link(ends, **link))[0] for link in links]
+        added = [float(time) if time > ROUNDING * paces[-1] else 0.0 for time in np.diff([0, *paces])]
+        return dict(zip(("compute", "latency", "bandwidth"), added, strict=True))
+
+    def describe_step(self) -> str:
+        compute, latency, bandwidth = map(format_number, self.parts.values())
+        return (
+            f"A step takes {format_number(sum(self.parts.values()))} s: {compute} s of computing, "
+            f"and waits of {latency} s for latency and {bandwidth} s for bandwidth."
+        )
+
+    def describe_network(self, steps: float) -> Iterator[str]:
+        """Yield sentences on all that the seconds of so many steps assume."""
+        asked, problem = self._asked, self._setup.problem
+        link, size = _link_of(asked), asked.get("size", units.FLOAT_BYTES * problem.d)
+        parts = [
+            f"latency {format_quantity('latency', link.latency)}",
+            f"bandwidth {format_quantity('bandwidth', link.bandwidth)}",
+            self._speeds.describe("batch" if getattr(problem, "stochastic", False) else "gradient"),
+            f"model size {units.with_prefix(units.size_bytes(size), 'B')}",
+        ]
+        averages, *coding = describe_exchange(
+            asked.get("collective"), asked.get("encode", 0), bool(self._setup.compressor)
+        )
+        parts += ["gossip" if self._setup.topology and "collective" not in asked else averages, *coding]
+        if self._recording:
+            parts.append(self._recording.in_words)
+        yield f"Seconds are modelled: {', '.join(parts)}."
+        if self._speeds.random or self._is_simulated:
+            yield "Steps differ in length here, so all seconds are steps times their simulated mean."
+        if self._recording:
+            yield f"Times are means over {STARTS} starts in the trace, but a step's parts are for its mean bandwidth."
+            yield from (f"{remark}." for remark in self._recording.remarks() if remark.startswith("Warning"))
+            if steps > (limit := self._on_trace.max_simulated_steps(AS_RUN)):
+                yield f"Warning: the trace is followed for {limit:,} steps, and later ones take their mean time."
+
+
+def _link_of(network: Mapping[str, str | float]) -> Link:
+    return Link(units.seconds(network["latency"], "latency"), units.bits_per_second(network["bandwidth"], "bandwidth"))
+
+
+def seconds_of(history: History, network: object) -> np.ndarray:
+    """Return when each recorded step is done.  ``network`` is a time line, or the arguments of one."""
+    if hasattr(network, "seconds_per_step"):
+        return history.steps * network.seconds_per_step
+    if not isinstance(network, Mapping) or history.setup is None:
+        raise UsageError("an axis of seconds needs a network: the time of a gradient, the latency and the bandwidth.")
+    return RunClock(history.setup, network).seconds(history.steps)
+
+
+def charged_in_words(history: History, network: object) -> str:
+    """Name the size and the collective, for the label of an axis.  A given time line has named its own."""
+    if not isinstance(network, Mapping) or history.setup is None:
+        return ""
+    size = units.size_bytes(network.get("size", units.FLOAT_BYTES * history.setup.problem.d))
+    usual = "ring" if any(np.ndim(network.get(name, 0)) for name in ("latency", "bandwidth")) else "ideal server"
+    way = network.get("collective") or ("gossip" if history.setup.topology else usual)
+    return f" ({units.with_prefix(size, 'B')} model, {way.partition('(')[0]})"
+
+
+def _arguments(setup: Setup, network: Mapping[str, Any]) -> dict[str, Any]:
+    """Complete the arguments of a time line from the run."""
+    d, compressor = setup.problem.d, setup.compressor
+    given = {
+        "n": setup.problem.n,
+        "size": units.FLOAT_BYTES * d,
+        "topology": setup.topology,
+        "sampled": setup.options.get("sampled"),
+        "shapes": (),  # low-rank messages keep the share that they had in the run
+        **network,
+    }
+    if compressor is None or given.keys() & {"compressor", "bytes_share"}:
+        return given
+    if isinstance(compressor, TwoWay) or compressor.bits(d) is None:  # the time line says what it needs for these
+        return given | {"compressor": compressor}
+
+    entries = entries_of(given["size"])
+    if is_own(compressor) or isinstance(compressor, ByTensor):
+        # It is defined for d entries only, so a larger model is sent in pieces of that length.
+        if entries != d and "bandwidth" in given:
+            given["bandwidth"] = table(given["bandwidth"], "bandwidth", units.bits_per_second) * d / entries
+            given["size"] = units.ModelSize.of(d, 8 * units.number_bytes(given["size"]))
+        return given | {"compressor": compressor}
+    messages = Messages.of(compressor, d)
+    (share,) = messages.nearest_deltas(d, wanted=[]) if messages.is_sparse else (1.0,)
+    return given | {"compressor": messages.for_time_line(entries, share) or "identity"}

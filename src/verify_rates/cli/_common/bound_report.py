@@ -1,0 +1,129 @@
+"""The short answer of ``simulate --guarantee``: the verdict, the times to a target, a step's price, and the theorem."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from verify_rates._compare.number_formats import format_number, format_percent
+from verify_rates._compare.runs.run_seconds import RunClock
+from verify_rates._guarantees.curves import Guarantee
+from verify_rates._support.screen import Table, in_columns, paragraphs
+from verify_rates.solvers._engine.history import accurate_from
+from verify_rates.theory._notation.result_base import ROOM
+from verify_rates.theory._symbolic.vectors.hints import in_shell
+
+ERRORS = {"distance": "squared distance", "function_gap": "function gap", "grad_norm": "squared gradient"}
+
+
+class CheckedRun(NamedTuple):
+    """Runs with their bound.  The target is this ``share`` of the initial error."""
+
+    answer: Guarantee
+    clock: RunClock | None
+    share: float
+
+    @property
+    def measure(self) -> str:
+        return self.answer.measure or next(iter(self.answer.history.values))
+
+    @property
+    def target(self) -> float:
+        return self.share * float(self.answer.history.values[self.measure][:, 0].mean())
+
+    @property
+    def steps(self) -> dict[str, float]:
+        """The steps from which the runs' mean and the bound stay at the target; inf if they do not."""
+        answer, history = self.answer, self.answer.history
+        steps, runs = (answer.steps, answer.runs) if answer.measure else (history.steps, history.values[self.measure])
+        record = accurate_from(runs.mean(axis=0), self.target)
+        proved = math.inf
+        if answer.rate and self.target > 0:
+            proved = answer.rate.rounds_to(self.target, answer.start) * answer.rate.steps_per_round
+        return {"simulated": int(steps[record]) if record < len(steps) else math.inf, "proved": proved}
+
+    @property
+    def goal(self) -> str:
+        error = ERRORS.get(self.measure, self.measure)
+        mean = ", in the mean over the steps" if self.answer.running_mean else ""
+        return f"To {format_percent(self.share)} of the initial {error}{mean}"
+
+    def time(self, kind: str) -> str:
+        """Write the "simulated" or the "proved" time."""
+        steps = self.steps[kind]
+        if math.isinf(steps):
+            return f"over {self.answer.history.steps[-1]:,} steps" if kind == "simulated" else "no time"
+        counted = f"{steps:,} {'step' if steps == 1 else 'steps'}"
+        return f"{format_number(self.clock.seconds_after(steps))} s ({counted})" if self.clock else counted
+
+    @property
+    def times(self) -> str:
+        return f"{self.goal}: {self.time('simulated')} simulated, {self.time('proved')} proved."
+
+    @property
+    def longest(self) -> float:
+        """The most steps that are timed."""
+        return max(self.answer.history.steps[-1], *filter(math.isfinite, [0, *self.steps.values()]))
+
+    def to_dict(self) -> dict[str, object]:
+        data = {"verdict": self.answer._verdict.sentence, "target": self.target, "steps_to_target": self.steps}
+        if self.clock:
+            data["seconds_to_target"] = {kind: self.clock.seconds_after(steps) for kind, steps in self.steps.items()}
+        return data
+
+
+def opening(run: CheckedRun) -> list[str]:
+    """Return the lines that answer the question."""
+    lines = [run.answer._verdict.sentence, run.times]
+    if run.clock:
+        lines += [run.clock.describe_step(), *run.clock.describe_network(run.longest)]
+    return lines
+
+
+def describe_run(run: CheckedRun, choices: list[str]) -> str:
+    """Return the answer for one setting.  ``choices`` says what was chosen for the user."""
+    answer = run.answer
+    before = in_columns(in_shell("\n".join([*opening(run), *choices])))
+    facts = [f"{name}: {text}" for name, text in answer.facts()]
+    if answer.rate is None:
+        reason = f"no guarantee for this run: {answer.why}"
+        return paragraphs([before], [*facts, reason, *answer.notes, answer.history.summary])
+    after = in_columns(in_shell("\n".join([*facts, *answer.notes])))
+    room = ROOM - len(before.splitlines()) - len(after.splitlines()) - 1
+    return paragraphs([before], [answer.rate._short(room), after])
+
+
+def describe_runs(runs: Mapping[str, CheckedRun], choices: list[str]) -> str:
+    """Return the answer for several settings, by their names.  Their theorems are left to the details."""
+    first = next(iter(runs.values()))
+    under = sum(run.answer._verdict.is_under for run in runs.values())
+    count = "all" if under == len(runs) else f"{under} of"
+    seeds = len(first.answer.history.bits)
+    subject = f"the mean of {seeds} runs" if seeds > 1 else "the run"
+    lines = [f"In {count} {len(runs)} settings, {subject} stays under a proved bound."]
+    for goal in dict.fromkeys(run.goal for run in runs.values()):
+        lines += [f"{goal}:", str(_table({name: run for name, run in runs.items() if run.goal == goal}))]
+
+    remarks = list(choices)
+    for name, run in runs.items():
+        verdict = run.answer._verdict
+        own = [*([] if verdict.is_under else [run.answer.why or verdict.sentence]), *run.answer.notes]
+        remarks += [f"{name}: {remark}" for remark in own]
+    for run in runs.values():
+        remarks += run.clock.describe_network(run.longest) if run.clock else []
+    remarks.append("The learning rates are not tuned by runs, so this is no ranking; `compare` gives one.")
+    return paragraphs(lines, dict.fromkeys(remarks))
+
+
+def _table(runs: Mapping[str, CheckedRun]) -> Table:
+    header = ["  setting", "simulated", "proved"]
+    if any(run.clock for run in runs.values()):
+        header.append("step = compute + latency + bandwidth")
+    rows = []
+    for name, run in runs.items():
+        rows.append([f"  {name}", run.time("simulated"), run.time("proved")])
+        if run.clock:
+            parts = run.clock.parts.values()
+            rows[-1].append(f"{format_number(sum(parts))} s = {' + '.join(map(format_number, parts))}")
+    return Table(header, rows)
