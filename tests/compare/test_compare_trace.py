@@ -45,7 +45,7 @@ def race(file, tmp_path_factory):
     folder = tmp_path_factory.mktemp("kept")
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("verify_rates.solvers._caching.result_cache.folder", lambda: folder)
-        return vr.compare(["gd", "deco_sgd"], trace=file, latency="150ms,350ms", **SMALL)
+        return vr.compare(["gd", "deco_sgd"], trace=file, latency="150ms,350ms", worst_case=False, **SMALL)
 
 
 def in_a_line(text):
@@ -96,7 +96,9 @@ def test_a_time_is_the_mean_over_the_starts(race):
 @pytest.mark.slow
 def test_a_method_that_is_faster_from_every_start_wins():
     trace = periodic("12Mbit/s", "2Mbit/s", "120s")
-    result = vr.compare(["gd", "local_sgd(H=2)"], trace=trace, latency="30ms", **SMALL | {"size": "1MB"})
+    result = vr.compare(
+        ["gd", "local_sgd(H=2)"], trace=trace, latency="30ms", worst_case=False, **SMALL | {"size": "1MB"}
+    )
     (sgd,), (local,) = (study.points for study in result.studies)
     assert max(local.tuned_by_start) > min(sgd.tuned_by_start)
     assert local.tuned_low == local.tuned_high  # nothing is random
@@ -117,7 +119,7 @@ def test_the_short_answer_says_what_was_made_of_the_trace(race):
     lines = str(race).splitlines()
     assert len(lines) < 25 and max(map(len, lines)) <= 100
     for words in (
-        "a trace has no bounds, since ours are for a constant network; the prediction leaves out DeCo-SGD",
+        "the prediction leaves out DeCo-SGD",
         "the link is down 10 % of the time; a transfer then waits",
         "gaps between its rows make up 8 s of the trace, and are held",
         "the trace link.csv (the bandwidth shown is its mean; it starts again after 20 s)",
@@ -127,9 +129,8 @@ def test_the_short_answer_says_what_was_made_of_the_trace(race):
 
 
 @pytest.mark.slow
-def test_only_the_static_choices_have_a_prediction_and_none_has_a_bound(race):
+def test_only_the_static_choices_have_a_prediction(race):
     assert [math.isfinite(study.points[0].predicted) for study in race.studies] == [True, False, True, True]
-    assert all(math.isnan(point.bound) for study in race.studies for point in study.points)
 
 
 @pytest.mark.exhaustive
@@ -141,16 +142,25 @@ def test_the_result_is_stored_drawn_and_reported(race, tmp_path):
 
 @pytest.mark.slow
 def test_a_constant_trace_gives_the_time_of_its_link():
-    on_link = vr.compare("gd", latency="50ms", bandwidth="8Mbit/s", worst_case=False, **SMALL)
+    on_link = vr.compare("gd", latency="50ms", bandwidth="8Mbit/s", **SMALL)
     on_trace = vr.compare("gd", trace=constant("8Mbit/s", "50ms"), **SMALL)
     assert on_trace.studies[0].points[0].tuned == pytest.approx(on_link.studies[0].points[0].tuned)
+    assert on_trace.studies[0].points[0].bound == pytest.approx(on_link.studies[0].points[0].bound)
+
+
+@pytest.mark.slow
+def test_the_proved_steps_wait_for_an_outage(file):
+    (point,) = vr.compare("gd", trace=file, latency="50ms", **SMALL).studies[0].points
+    (at_mean,) = vr.compare("gd", bandwidth="5.5Mbit/s", latency="50ms", **SMALL).studies[0].points
+    assert round(point.bound / point.pace) == round(at_mean.bound / at_mean.pace)
+    assert max(point.tuned, at_mean.bound) < point.bound < math.inf
 
 
 @pytest.mark.exhaustive
 def test_kept_runs_belong_to_one_trace():
     """Both have the same mean."""
     traces = [periodic(high, low, "6s", latency="150ms") for high, low in (("5Mbit/s",) * 2, ("9Mbit/s", "1Mbit/s"))]
-    calm, rough = (vr.compare("deco_sgd", trace=trace, **SMALL).studies[0] for trace in traces)
+    calm, rough = (vr.compare("deco_sgd", trace=trace, worst_case=False, **SMALL).studies[0] for trace in traces)
     assert not any("without compression" in remark for remark in calm.remarks)
     assert calm.traces[0].error != rough.traces[0].error
 
@@ -190,7 +200,6 @@ def test_the_gaps_of_iperf_follow_the_rule_too(tmp_path):
         ("gd", {"gaps": "error"}, "line 5: nothing is known from 8 s to 16 s"),
         ("gd", {"trace": ["a.csv", "b.csv"]}, "trace is one file"),
         ("gd", {"trace": vr.outage("1Gbit/s", "1s", "5s")}, "runs start all over a trace"),
-        ("gd", {"rates": True}, "constant network"),
         ("gd", {"compute": "lognormal(mean=10ms, sigma=1)"}, "random compute times"),
         ("async_sgd", {}, "do not wait"),
         ("deco_sgd", {"collective": "ring"}, "one transfer a step"),

@@ -268,6 +268,6 @@ def test_the_command_draws_and_tells(tmp_path):
     job = ["simulate", "gd", "--problem", NOISY, "--steps", "20", "--guarantee", "--plot", str(tmp_path / "g.png")]
     done = CliRunner().invoke(main, [*job, "gamma=0.5"])
     assert done.exit_code == 0
-    assert "<=" in done.stdout.splitlines()[0]
+    assert "the proved bound" in done.stdout.splitlines()[0] and "<=" in done.stdout
     assert json.loads(Image.open(tmp_path / "g.png").info["Description"])["rate"]["factor"] < 1
     assert CliRunner().invoke(main, [*job, "gamma=3"]).exit_code == 4

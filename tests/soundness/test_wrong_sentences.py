@@ -185,7 +185,7 @@ def test_a_biased_compressor_is_said_not_to_follow_the_noise():
     """An error that mostly equals the noise gives a squared distance of 3.8, and the bound is 2.03."""
     answer = vr.rate(with_compressed_model, {"gamma": 1}, mu=0.99, n=1, sigma2=1, compressor={"Delta2": 1})
     for text in (str(answer), confirm(certificate_of(answer), with_compressed_model)):
-        assert "C(v) depends only on v, and on draws of its own that are independent of the past" in text
+        assert "C(v) depends only on v, the step number, and own draws that are independent of the past" in text
 
 
 @vr.method(state=Model, hyper=StepSize)

@@ -20,7 +20,7 @@ from __future__ import annotations
 import math
 from array import array
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 import numpy as np
@@ -45,6 +45,7 @@ class Rule:
     least_share : is sent if no message can be hidden.
     objective : a key of ``OBJECTIVES``.
     longest_delay : in steps.
+    largest_gathered : a larger share is all-reduced as a whole vector, which waits for the latency twice.
 
     >>> rule = Rule(0.2, lambda bits: min(1, bits / 4e8), 0.001, "phi_B", 32)
     >>> rule.choice(bandwidth=1e9, latency=1.19), rule.choice(bandwidth=0, latency=1.19)
@@ -56,12 +57,43 @@ class Rule:
     least_share: float
     objective: str
     longest_delay: int
+    largest_gathered: float = 1.0
+
+    def latencies(self, delta: float) -> int:
+        """How often a message of this share waits for the latency."""
+        return 1 if delta <= self.largest_gathered else 2
+
+    def _seconds_to_send(self, tau: int, waiting: float) -> float:
+        return min(self.compute, tau * self.compute - waiting)
+
+    def _hidden_share(self, tau: int, bandwidth: float, latency: float) -> float:
+        share = self.share_within(bandwidth * self._seconds_to_send(tau, latency))
+        if self.latencies(share) == 1:
+            return share
+        return max(self.largest_gathered, self.share_within(bandwidth * self._seconds_to_send(tau, 2 * latency)))
+
+    def _least_delay(self, latency: float) -> int:
+        return math.ceil(latency / self.compute - ROUNDING)
+
+    def extreme_choices(self, trace: Trace, lengths: Sequence[float]) -> set[Setting]:
+        """Settings whose delays and shares span all that it can choose on the trace.  ``lengths`` are in bits.
+
+        A measured bandwidth is a mean of the trace's, so it lies in their range.  At one latency, the choice changes
+        only where a longer message begins to fit.
+        """
+        shortest, longest = float(min(trace.latency)), float(max(trace.latency))
+        delays = [min(tau, self.longest_delay) for tau in (self._least_delay(shortest), self._least_delay(longest) + 1)]
+        if shortest < longest:  # some latency may leave hardly any time to send
+            return {(tau, self.least_share) for tau in delays}
+        low, high = float(min(trace.bandwidth)), float(max(trace.bandwidth))
+        times = {self.compute, *(self._seconds_to_send(tau, count * longest) for tau in delays for count in (1, 2))}
+        fitting = (bits / time for bits in lengths for time in times if time > 0)
+        return {self.choice(bandwidth, longest) for bandwidth in (low, high, *fitting) if low <= bandwidth <= high}
 
     def choice(self, bandwidth: float, latency: float) -> Setting:
-        first = math.ceil(latency / self.compute - ROUNDING)
+        first = self._least_delay(latency)
         delays = [tau for tau in (first, first + 1) if tau <= self.longest_delay]
-        seconds = {tau: min(self.compute, tau * self.compute - latency) for tau in delays}
-        hidden = [(tau, delta) for tau in delays if (delta := self.share_within(bandwidth * seconds[tau])) > 0]
+        hidden = [(tau, delta) for tau in delays if (delta := self._hidden_share(tau, bandwidth, latency)) > 0]
         if hidden:
             return min(hidden, key=lambda setting: (self._objective_at(setting), setting))
         return min(first + 1, self.longest_delay), self.share_within(bandwidth * self.compute) or self.least_share
@@ -129,12 +161,19 @@ class Course:
     """
 
     def __init__(
-        self, policy: Policy, trace: Trace, compute: float, bits: Callable[[float], float], start: float = 0.0
+        self,
+        policy: Policy,
+        trace: Trace,
+        compute: float,
+        bits: Callable[[float], float],
+        start: float = 0.0,
+        latencies: Callable[[float], int] = lambda _: 1,
     ) -> None:
         self._policy = policy
         self._trace = trace
         self._compute = compute
         self._bits = bits
+        self._latencies = latencies
         self._start = start
         self._meter = _Meter(trace, start)
         self._clock = self._link_is_free = self._last_arrival = start
@@ -147,7 +186,7 @@ class Course:
         for step in range(len(self.tau), steps):
             tau, delta = self._policy(step, *self._meter.read(self._clock))
             self._clock += self._compute
-            self._send(self._bits(delta))
+            self._send(self._bits(delta), self._latencies(delta))
             while len(self._under_way) > tau:
                 self._clock = max(self._clock, self._under_way.popleft())
             self.tau.append(tau)
@@ -156,13 +195,13 @@ class Course:
             self.ready.append(self._clock - self._start)
             self.done.append(self._last_arrival - self._start)
 
-    def _send(self, bits: float) -> None:
+    def _send(self, bits: float, latencies: int) -> None:
         begins = max(self._clock, self._link_is_free)
         ends = self._link_is_free = self._trace.transfer(begins, bits)
         latency = self._trace.latency_at(ends)
         self._meter.note(bits, begins, ends, latency)
-        self._under_way.append(ends + latency)
-        self._last_arrival = max(self._last_arrival, ends + latency)
+        self._under_way.append(ends + latencies * latency)
+        self._last_arrival = max(self._last_arrival, self._under_way[-1])
 
     def delays(self, steps: int) -> np.ndarray:
         """After how many steps each of the first messages is applied.  ``simulate`` takes such a list."""

@@ -73,7 +73,7 @@ def _has_bound_without_runs(experiment: Experiment) -> bool:
         return False
     is_cached_on_disk = bool(experiment.cache.stamp)
     # A parameter with a list, as in beta=[0, 0.9], enters the bound with the value that the runs choose.
-    return is_cached_on_disk and not entry.lists
+    return is_cached_on_disk and not entry.lists and not entry.control  # DeCo's rule waits for their batch
 
 
 def _acts_on_tensors(experiment: Experiment) -> bool:

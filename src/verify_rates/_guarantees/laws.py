@@ -54,10 +54,12 @@ def law_for(
     claim: str | Claim | None = None,
     seconds: float | None = None,
     sizes: Sizes = USUAL_SIZES,
+    any_delays: bool = False,
 ) -> Law:
     """The law for "strong" (strongly convex) or "nonconvex" functions.  Unsupported, with the reason, for none.
 
     ``hyper`` fixes hyper-parameters.  A search takes at most so many ``seconds`` of work; with 0 there is none.
+    With ``any_delays``, each message may be late by up to tau steps, and only a stored theorem is taken.
 
     >>> law_for("local_sgd", "nonconvex").settings
     ('H',)
@@ -69,11 +71,12 @@ def law_for(
     if claim is not None:
         return _of_claim(method, kind, fixed, claim)
     variants = set() if sizes.sampled is None else {"sampled"}
+    variants |= {"delays"} if any_delays else set()
     for theorem in stored_theorems(method, kind):
         is_meant = OF_VARIANTS.intersection(theorem.problem) == variants and bool(theorem.problem.get("sigma2"))
         if is_meant and (law := law_at(theorem, _switches(method) | fixed, sizes)):
             return law
-    if seconds == 0:
+    if seconds == 0 or any_delays:
         raise Unsupported(f"no theorem for all parameters is stored for {method.name} here")
     return _searched(method, kind, fixed, seconds, sizes)
 

@@ -45,6 +45,7 @@ class Plan:
     recording : the bandwidth trace that the links follow, if there is one.
     is_map : the answer is a table over one or two quantities, such as tau and delta.  Each axis is then one network.
         Its bounds are not tested by runs, and get no hard function as a lower bound.
+    any_delays : a bound must hold if the delay of each message is anything from 0 to tau.
     """
 
     axes: tuple[Axis, ...]
@@ -66,6 +67,7 @@ class Plan:
     recording: Recording | None = None
     bandwidths: tuple[float, ...] = ()
     is_map: bool = False
+    any_delays: bool = False
 
     @property
     def links(self) -> list[Link]:

@@ -123,7 +123,14 @@ class StaticDeco(Experiment):
         def rule(batches: int) -> Rule:
             costs = self._plain_costs.time_line(self.mean_link, Choice({DELTA: 1.0, DELAY: 0, BATCHES: batches})).costs
             seconds = max(costs.compute) + costs.encode  # until the slowest worker has computed and compressed
-            return Rule(seconds, self._largest_delta_within, self._deltas[0], self.control.objective, POWERS_OF_TWO[-1])
+            return Rule(
+                seconds,
+                self._largest_delta_within,
+                self.deltas[0],
+                self.control.objective,
+                POWERS_OF_TWO[-1],
+                self._largest_gathered,
+            )
 
         return rule
 
@@ -134,9 +141,18 @@ class StaticDeco(Experiment):
         @cache
         def bits(delta: float) -> float:
             time_line = self._plain_costs.time_line(self.mean_link, Choice({DELTA: delta, DELAY: 0}))
-            return float(sum(time_line.costs.bits(task.load) for task in time_line.tasks if task.load))
+            sent = sum(time_line.costs.bits(task.load) for task in time_line.tasks if task.load)
+            transport = time_line.costs.transport  # its tasks are those of all workers, each with its own link
+            return float(sent / transport.n if transport else sent)
 
         return bits
+
+    @cached_property
+    def _largest_gathered(self) -> float:
+        """The largest delta that arrives after one latency.  The direct exchange all-reduces longer messages."""
+        if not self.plan.network.get("collective") or self.task.problem.n <= 2:
+            return 1.0
+        return self._largest_delta_within(self.bits(1.0) * (1 - 2 * ROUNDING))
 
     @property
     def _plain_costs(self) -> TraceCosts:
@@ -144,7 +160,7 @@ class StaticDeco(Experiment):
         return self.without_rule.costs
 
     @cached_property
-    def _deltas(self) -> list[float]:
+    def deltas(self) -> list[float]:
         """The values of delta among which the rule chooses, in rising order.  The last is 1."""
         assert self.messages is not None
         count = DELTAS_PER_OCTAVE * (len(POWERS_OF_TWO) - 1)
@@ -156,8 +172,8 @@ class StaticDeco(Experiment):
         room = bits * (1 + ROUNDING)
         if self.bits(1.0) <= room:  # a whole vector has no indices, so it may fit where a large delta does not
             return 1.0
-        fitting = bisect.bisect_right(self._deltas, room, hi=len(self._deltas) - 1, key=self.bits)
-        return self._deltas[fitting - 1] if fitting else 0.0
+        fitting = bisect.bisect_right(self.deltas, room, hi=len(self.deltas) - 1, key=self.bits)
+        return self.deltas[fitting - 1] if fitting else 0.0
 
 
 class AdaptiveDeco(StaticDeco):
@@ -174,7 +190,7 @@ class AdaptiveDeco(StaticDeco):
         def courses(batches: int) -> list[Course]:
             rule, trace = self.rule(batches), self.recording.scaled_to(self.mean_link)
             return [
-                Course(rule.policy(self.control.every), trace, rule.compute, self.bits, start)
+                Course(rule.policy(self.control.every), trace, rule.compute, self.bits, start, rule.latencies)
                 for start in self.recording.starts
             ]
 

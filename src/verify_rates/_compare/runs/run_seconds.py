@@ -21,6 +21,7 @@ from verify_rates._compare.question.speeds import Speeds, read_speeds
 from verify_rates._compare.runs.costs import describe_exchange
 from verify_rates._compare.runs.experiment import DEFAULT_COMPUTE, batches_of_gradient
 from verify_rates._compare.runs.trace_costs import TraceCosts
+from verify_rates.checks.reports._notes import counted
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._step_inspection import every_word
@@ -30,6 +31,7 @@ from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import at
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import INSTANT, Network
+from verify_rates.theory._timeline import question
 from verify_rates.theory._timeline.exchange import table
 from verify_rates.theory._timeline.line import is_simulated, timeline
 from verify_rates.theory._timeline.stragglers import varies
@@ -140,6 +142,7 @@ class RunClock:
         parts = [
             f"latency {format_quantity('latency', link.latency)}",
             f"bandwidth {format_quantity('bandwidth', link.bandwidth)}",
+            counted(problem.n, "worker"),
             self._speeds.describe("batch" if getattr(problem, "stochastic", False) else "gradient"),
             f"model size {units.with_prefix(units.size_bytes(size), 'B')}",
         ]
@@ -150,6 +153,9 @@ class RunClock:
         if self._recording:
             parts.append(self._recording.in_words)
         yield f"Seconds are modelled: {', '.join(parts)}."
+        if self._setup.compressor and not self._is_simulated:
+            lost = question.asked(self._method, self._hyper, **self._network.given).lost_compression()
+            yield from [f"Warning: {lost}"] if lost else []
         if self._speeds.random or self._is_simulated:
             yield "Steps differ in length here, so all seconds are steps times their simulated mean."
         if self._recording:

@@ -98,7 +98,7 @@ def describe_runs(runs: Mapping[str, CheckedRun], choices: list[str]) -> str:
     """Return the answer for several settings, by their names.  Their theorems are left to the details."""
     first = next(iter(runs.values()))
     under = sum(run.answer._verdict.is_under for run in runs.values())
-    count = "all" if under == len(runs) else f"{under} of"
+    count = "each of" if under == len(runs) else f"{under} of"
     seeds = len(first.answer.history.bits)
     subject = f"the mean of {seeds} runs" if seeds > 1 else "the run"
     lines = [f"In {count} {len(runs)} settings, {subject} stays under a proved bound."]
@@ -110,8 +110,11 @@ def describe_runs(runs: Mapping[str, CheckedRun], choices: list[str]) -> str:
         verdict = run.answer._verdict
         own = [*([] if verdict.is_under else [run.answer.why or verdict.sentence]), *run.answer.notes]
         remarks += [f"{name}: {remark}" for remark in own]
-    for run in runs.values():
-        remarks += run.clock.describe_network(run.longest) if run.clock else []
+    on_network = {name: list(run.clock.describe_network(run.longest)) for name, run in runs.items() if run.clock}
+    for name, sentences in on_network.items():
+        remarks += [
+            one if all(one in other for other in on_network.values()) else f"{name}: {one}" for one in sentences
+        ]
     remarks.append("The learning rates are not tuned by runs, so this is no ranking; `compare` gives one.")
     return paragraphs(lines, dict.fromkeys(remarks))
 
