@@ -36,6 +36,7 @@ from verify_rates.theory._notation.result_base import UNCHECKED
 with later():
     from verify_rates.problems._digest import fingerprint_of
     from verify_rates.problems.base import FAMILIES
+    from verify_rates.solvers._engine.engine_choice import one_of_many
     from verify_rates.theory._lyapunov.schedules import answer as scheduled
 
 if TYPE_CHECKING:
@@ -250,7 +251,8 @@ def _solve(task: Task) -> Row:
             return row | _caveat(result) if task.measure == "contraction" else row
         problem = given.pop("problem", None)
         measures = {"measures": [given.pop("measure")]} if "measure" in given else {}
-        history = analyse(method, problem, hyper, jobs=1, **measures, **given)
+        with one_of_many():
+            history = analyse(method, problem, hyper, jobs=1, **measures, **given)
     except (UsageError, Unsupported) as why:
         return _row(math.nan, math.nan, math.nan, f"{REFUSED}{why}")
     last = np.where(history.diverged | history.apart, math.inf, next(iter(history.values.values()))[:, -1])
