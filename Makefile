@@ -1,6 +1,6 @@
 # Each target first installs what it needs into .venv.  docs/contributing.md explains the others.
 #   make install   the package alone; it needs Python 3.11 or newer
-#   make demo      draws the README's figures into build/
+#   make demo      checks runs against their bounds, and draws them into build/
 #   make verify    checks the published claims
 #   make test      runs the quick tests
 
@@ -20,12 +20,11 @@ STEPS := theorems verdicts proofs comparisons complexities limits tables docs ga
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
 
-# The second command exits with 4, since the bound covers a smaller learning rate than the tuned one.
 demo: $(VENV)/.installed
 	@mkdir -p build
-	$(BIN)/verify-rates compare dd_ef_sgd --over 'tau=0|1|2|4|8' --over 'delta=0.01|0.03|0.1|1' --problem 'logistic(data=a9a, lam=0.001, batch=8)' --compute 200ms --latency 1s --bandwidth 100Mbit/s --collective direct --encode 120ms --no-worst-case --plot build/map.png
-	@$(BIN)/verify-rates simulate dd_ef_sgd lr=0.46 tau=2 --problem 'logistic(data=a9a, lam=0.001, batch=32)' --workers 4 --compressor topk:4 --steps 2000 --every 1 --seeds 8 --measure distance --guarantee --plot build/bound.png > build/bound.txt || test $$? = 4
-	@echo "Wrote build/bound.png, and its theorem to build/bound.txt."
+	$(BIN)/verify-rates simulate dd_ef_sgd lr=0.01/L_max tau=2 --over 'compressor=identity|topk:10%' --problem 'logistic(lam=0.1, batch=32)' --workers 4 --latency 200ms --bandwidth 100Mbit/s --compute 100ms --size 50MB --guarantee --plot build/bound.png
+	@echo "Wrote build/bound.png. The task (UCI's breast cancer data) is easy, and the learning rate is small."
+	@echo "docs/guides/bounds.md shows a hard task, with the whole gap to tuned runs."
 
 verify: $(VENV)/.installed
 	@$(BIN)/verify-rates check --suite quick; code=$$?; case $$code in \

@@ -55,6 +55,7 @@ nav:
   - Home: index.md
   - Contents: contents.md
   - Guides:
+      - guides/bounds.md
       - guides/delay.md
       - guides/compare.md
       - guides/models.md

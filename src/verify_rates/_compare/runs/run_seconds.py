@@ -28,6 +28,7 @@ from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.compressors._by_tensor import ByTensor
 from verify_rates.solvers.compressors._two_way import TwoWay
+from verify_rates.solvers.compressors.common import Identity
 from verify_rates.solvers.method import at
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import INSTANT, Network
@@ -153,7 +154,7 @@ class RunClock:
         if self._recording:
             parts.append(self._recording.in_words)
         yield f"Seconds are modelled: {', '.join(parts)}."
-        if self._setup.compressor and not self._is_simulated:
+        if not (isinstance(self._setup.compressor, Identity | None) or self._is_simulated):
             lost = question.asked(self._method, self._hyper, **self._network.given).lost_compression()
             yield from [f"Warning: {lost}"] if lost else []
         if self._speeds.random or self._is_simulated:

@@ -87,7 +87,7 @@ def describe_run(run: CheckedRun, choices: list[str]) -> str:
     before = in_columns(in_shell("\n".join([*opening(run), *choices])))
     facts = [f"{name}: {text}" for name, text in answer.facts()]
     if answer.rate is None:
-        reason = f"no guarantee for this run: {answer.why}"
+        reason = f"why: {answer.why}"
         return paragraphs([before], [*facts, reason, *answer.notes, answer.history.summary])
     after = in_columns(in_shell("\n".join([*facts, *answer.notes])))
     room = ROOM - len(before.splitlines()) - len(after.splitlines()) - 1
