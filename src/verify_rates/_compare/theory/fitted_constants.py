@@ -18,7 +18,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import ROUND_CEILING, ROUND_FLOOR
 from typing import NamedTuple, cast
 
@@ -28,6 +28,7 @@ from verify_rates._compare.question.settings import BATCHES, DELTA, Choice, batc
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.promises import Promise
+from verify_rates._guarantees.assumptions import Arguments, noise_at_minimiser
 from verify_rates._support.significant_digits import round_towards
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._lyapunov.fitted_constants import refitted
@@ -104,11 +105,15 @@ MOVES_OF_LINEAR_RATE = (_Move(progress=1), _Move(progress=-1))
 
 @dataclass(frozen=True)
 class Fitter:
-    """The fitted bounds of one method's theorem on one task, for the accuracy eps."""
+    """The fitted bounds of one method's theorem on one task, for the accuracy eps.
+
+    With ``at_minimiser``, its proofs assume the variance at x* and expected smoothness, in place of a bounded variance.
+    """
 
     bounded: BoundedMethod
     theorem: Theorem
     eps: float
+    at_minimiser: bool = False
 
     @classmethod
     def of(cls, bounded: BoundedMethod, eps: float) -> Fitter | None:
@@ -117,6 +122,11 @@ class Fitter:
         if not theorem or theorem.said.scale:  # the name of its clipping threshold or its free weight
             return None
         return cls(bounded, theorem, eps)
+
+    def with_noise_at_minimiser(self) -> Fitter | None:
+        """Return the fitter for that class of noise; None unless the task lies in it."""
+        task = self.bounded.experiment.task
+        return replace(self, at_minimiser=True) if task.convex and noise_at_minimiser(task.problem) else None
 
     def at(self, choice: Choice, gamma: float) -> Promise:
         """Prove a bound at the nearest step size of the grid.  The steps are inf if no bound is found."""
@@ -135,6 +145,9 @@ class Fitter:
             if move is None:
                 break
             tried.add(trial)
+            if self._growing_noise(trial) and math.isinf(self._prove(trial).steps):
+                # That noise takes a share of the progress, which rises with the step size and falls with the batch.
+                trial = trial._replace(progress=min(trial.progress + 1, len(PROGRESSES) - 1))
             if self._seconds(space, trial) < BETTER * self._seconds(space, best):
                 best = trial
                 moves.remove(move)
@@ -199,18 +212,25 @@ class Fitter:
     def _seconds(self, space: SearchSpace, trial: _Trial) -> float:
         return space.seconds(trial.choice, self._prove(trial).steps)
 
+    def _growing_noise(self, trial: _Trial) -> Arguments:
+        """Return what replaces the theorem's sigma2.  A full pass has no noise, so both fitters share its proofs."""
+        if not self.at_minimiser:
+            return {}
+        return noise_at_minimiser(self.bounded.experiment.task.problem_at(batches_of(trial.choice))) or {}
+
     def _prove(self, trial: _Trial) -> _Proved:
         """Solve the theorem's proof for this trial.  The result is cached."""
         bounded, tester = self.bounded, self.bounded.tester
         settings = bounded.complete(trial.choice)
         hyper = hyper_parameters(settings) | {"gamma": self._gamma(trial)}
         symbols = tester.symbol_values(self._constants, settings)
+        noise = self._growing_noise(trial)
 
         def solve() -> _Proved:
             # The first gap F0 without convexity, and else the first squared distance D.
             first_error = self._constants["F0" if self.theorem.problem["functions"] == "smooth" else "D"]
             try:
-                problem = _assumptions_at(self.theorem, symbols) | {"initial_value": first_error}
+                problem = _assumptions_at(self.theorem, symbols) | {"initial_value": first_error, **noise}
                 rate = refitted(self.theorem, hyper, problem, self.eps, PROGRESSES[trial.progress])
             except (Unsupported, UsageError):
                 return _Proved()
@@ -218,7 +238,7 @@ class Fitter:
 
         proof = (self.theorem.certificate or {})["sha256"]
         key = tester.runner.cache_key(
-            "fitted", bounded.experiment.task, proof, hyper, symbols, trial.progress, self.eps
+            "fitted", bounded.experiment.task, proof, hyper, symbols, noise, trial.progress, self.eps
         )
         return _Proved(*tester.runner.cache.get(key, solve))
 

@@ -15,6 +15,7 @@ from dataclasses import replace
 import numpy as np
 
 from verify_rates._compare.question.task import Task
+from verify_rates._guarantees.assumptions import noise_at_minimiser
 from verify_rates.problems.families.hard import Hard
 
 HARD_TARGETS = {True: 0.01, False: 0.05}  # as fractions of the first error, with and without strong convexity
@@ -25,13 +26,20 @@ AT_MINIMISER = 0.5  # the fraction of a limit on the heterogeneity that the hard
 LEAST_DIMENSION = 3
 
 
+def constants_within_bounds(task: Task, batches: int) -> dict[str, float]:
+    """Return the constants of a hard function.  Its noise must lie in each class that a bound on the task may take."""
+    values = task.values_at(batches)
+    noise = noise_at_minimiser(task.problem_at(batches)) if task.convex else None
+    return values | {"sigma2": noise["sigma2"]} if noise else values
+
+
 def make_hard_twin(task: Task, batches: int = 1, within: Collection[str] = ("D", "F0")) -> Task:
     """Return the hard function with the task's L, mu, noise and heterogeneity.
 
     It starts as far away as the task's first errors ``within`` allow: the squared distance D, the gap F0, or the
     squared gradient G0.
     """
-    values = task.values_at(batches)
+    values = constants_within_bounds(task, batches)
     # The heterogeneity mean_i ||grad f_i - grad f||^2 is zeta2_star at the minimiser, and at most zeta2_sup anywhere.
     zeta2_sup = values.get("zeta2_sup")
     zeta2_star = values.get("zeta2_star", AT_MINIMISER * (zeta2_sup or 0.0))
