@@ -15,13 +15,12 @@ from verify_rates._support.progress import is_wanted
 from verify_rates._support.screen import fitting, in_columns
 from verify_rates.cli._commands.worst_cases import AHEAD, _command, _posed, _written
 from verify_rates.cli._common.assumptions import assumptions_of
-from verify_rates.cli._common.help import HELP_ALL, write_groups
 from verify_rates.cli._common.latex import PaperOptions, for_a_paper
 from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NUMBER, OUTPUT, PAIRS
 from verify_rates.cli._common.output import print_facts, print_json, print_short, say
 from verify_rates.cli._common.seconds import in_seconds, network_taken_from, on_a_network
 from verify_rates.cli._common.status_line import doing
-from verify_rates.cli._front import Command, main
+from verify_rates.cli._front import main
 from verify_rates.errors import Unsupported
 from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._symbolic.assumptions.table import Analysis
@@ -36,24 +35,12 @@ if TYPE_CHECKING:
     from verify_rates.theory._time_complexity.answer import InSeconds
 
 NO_BOUND = 4
-MAIN_OPTIONS = {
-    "The problem": ("--workers", "--functions", "--L", "--mu", "--sigma2", "--zeta2-star", "--zeta2-sup"),
-    "What is sent": ("--delta", "--omega", "--mixing"),
-    "The answer": ("--target", "--initial-value", "--formula", "--latex", "--certificate", "--details", "--json"),
-    "In seconds, with --formula": ("--compute", "--latency", "--bandwidth", "--size"),
-    "Your own method": ("--from",),
-}
 CHECKED = "Checked in exact arithmetic."
 PROOF = "Proof: --latex FILE."
 SUPPLEMENT = "note: the page cites the certificate as its supplement; --certificate FILE writes it."
 
 
-class _InGroups(Command):
-    def format_options(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        write_groups(MAIN_OPTIONS, ctx, formatter)
-
-
-@main.command(cls=_InGroups)
+@main.command()
 @click.argument("method")
 @PAIRS
 @assumptions_of(Analysis.RATE)
@@ -80,7 +67,6 @@ class _InGroups(Command):
 @FROM
 @DETAILS
 @AS_JSON
-@HELP_ALL
 def rate(
     method: str, pairs: Sequence[str], certificate: str | None, files: Sequence[str], as_json: bool, **given: Any
 ) -> int:
