@@ -29,7 +29,7 @@ from verify_rates.solvers._operators.measures import EXAMPLES, measure_of
 from verify_rates.solvers._start_and_rounds import possible_words
 from verify_rates.solvers._sums import SMOOTH_CONVEX, as_text, usual_sum
 from verify_rates.solvers.measures import MEASURES
-from verify_rates.solvers.method import Method, methods
+from verify_rates.solvers.method import Method, _refuse_controller, methods
 from verify_rates.theory._sums import classes_of
 from verify_rates.theory._symbolic.assumptions.classes import class_names, get_class
 from verify_rates.theory.claims import ORIGINS, OWN, Claim, Paper, _is_about, claims, collect
@@ -520,5 +520,8 @@ def show(name: str | Method | Claim, *modules: ModuleType) -> list[Entry]:
     if not isinstance(name, str):
         raise UsageError(f"show takes a name, a method or a claim, not a {type(name).__name__}.")
     known = _named(modules)
-    name = known_name(name, {n for entries in known.values() for n in entries}, "name")
+    names = {n for entries in known.values() for n in entries}
+    if name not in names:
+        _refuse_controller(name)
+    name = known_name(name, names, "name")
     return Entries(entries[name]() for entries in known.values() if name in entries)
