@@ -15,6 +15,7 @@ import logging
 import os
 import pathlib
 import platform
+import re
 import shutil
 import sys
 import tempfile
@@ -36,6 +37,7 @@ with later():
 PACKAGE, METHODS = "verify_rates", "verify_rates.solvers.methods"
 _COMPRESSORS = "verify_rates.solvers.compressors"
 TEMPORARY = "_VERIFY_RATES_TEMPORARY_CACHE"
+_ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+(?=>)")  # in the repr of a function; it differs in every process
 _PLAIN = (bool, int, float, complex, str, bytes, type(None), enum.Enum, np.dtype)
 
 
@@ -195,7 +197,9 @@ def _code_parts(fn: Any, seen: dict[Any, None], package: bool = False) -> Iterat
         return
     seen[fn] = None
     yield from _of_code(fn.__code__)
-    yield f"{fn.__defaults__!r} {fn.__kwdefaults__!r}"
+    yield _ADDRESS.sub("", f"{fn.__defaults__!r} {fn.__kwdefaults__!r}")
+    for default in (*(fn.__defaults__ or ()), *(fn.__kwdefaults__ or {}).values()):
+        yield from _code_parts(default, seen, package)
     if package:
         yield str(
             fn.__module__
