@@ -8,12 +8,14 @@ few times stand for all; it "drifts" if no finite list does.  ``repeats`` asks i
 
 from __future__ import annotations
 
+import math
 import numbers
 from collections.abc import Callable, Hashable, Iterable, Iterator
 from typing import Any
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers._tracing.graph import Graph, Hyper, Path
+from verify_rates.solvers._tracing.horizon import within
 from verify_rates.solvers._tracing.measure import TracedMeasure, check_measure
 from verify_rates.solvers._tracing.time_dependence import ENDS, MAX_PERIOD, clock_of, is_periodic, read_clock
 from verify_rates.solvers._tracing.tracer import WORDS
@@ -193,11 +195,12 @@ def words_at(method: Method, hyper: Hyper, t: int) -> list[str]:
 
 
 def every_word(method: Method, hyper: Hyper) -> set[str]:
-    """The words of all steps, however late.  For a step that cannot be traced, those of its first rounds."""
+    """The words of all steps, however late.  For a step that drifts, those of its first steps, up to the horizon."""
     clock = clock_of(method.program, at(hyper, 0))
     return {word for graph in clock.graphs.values() for word in words_in(graph)}
 
 
+@within(math.inf)
 def require_downlink(method: Method, hyper: Hyper) -> None:
     """UsageError unless some step compresses a shared vector.  Else the uplink's constants would serve unnoticed."""
     graphs = clock_of(method.program, at(hyper, 0)).graphs.values()

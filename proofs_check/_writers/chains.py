@@ -35,6 +35,7 @@ from verify_rates.proofs_check._writers.trace import _name, _text, arguments, in
 from verify_rates.proofs_check.chain_checker import FORMAT, Potential, Step, check_chain
 from verify_rates.proofs_check.chain_checker import Features as StepFeatures
 from verify_rates.proofs_check.checker import Refused, Sum, seal
+from verify_rates.solvers._tracing.horizon import within_its_steps
 from verify_rates.solvers.compressors._two_way import ONLY_ONE
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method
@@ -68,6 +69,7 @@ class _Proposal(NamedTuple):
     multipliers: list[dict[Name, Fraction]]
 
 
+@within_its_steps
 def certify_chain(
     method: str | Method, hyper: dict[str, Any], *, steps: int, inflate: Any = INFLATION, **problem: Any
 ) -> dict[str, Any]:

@@ -32,6 +32,7 @@ from verify_rates.proofs_check.lean.reading import RunInLean
 from verify_rates.proofs_check.lean.source import Theorem
 from verify_rates.proofs_check.lean.statement import Hypotheses, indented, multiple
 from verify_rates.proofs_check.lean.terms import Quantity, equation, number, rounded_up, timed
+from verify_rates.solvers._tracing.horizon import within_its_steps
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import Kind, grad, optimum, spread, sqnorm
@@ -48,6 +49,7 @@ UNLIKE = (
 )
 
 
+@within_its_steps
 def prove(method: str | Method, hyper: dict[str, Any], *, steps: int | None = None, **problem: Any) -> Theorem:
     """A theorem for Lean: the worst case after ``steps`` steps, or without ``steps`` a linear rate for every N.
 

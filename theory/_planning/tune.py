@@ -25,6 +25,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import UsageError, nearest, real
+from verify_rates.solvers._tracing.horizon import within_its_steps
 from verify_rates.solvers._unused_arguments import unused_in_words
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._lyapunov.contraction import Contraction, contraction
@@ -161,6 +162,7 @@ class Tuned(Told):
 
 
 @one_thread()
+@within_its_steps
 def tune(
     method: str | Method,
     hyper: Mapping[str, Any] | None = None,

@@ -18,6 +18,7 @@ import numpy as np
 from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import whole
+from verify_rates.solvers._tracing.horizon import within_its_steps
 from verify_rates.solvers.method import Method
 from verify_rates.theory._measurements.traces import Trace
 from verify_rates.theory._notation.result_base import Told
@@ -173,6 +174,7 @@ class AlongTrace(Told):
 
 
 @takes(asked, *FIXED)
+@within_its_steps
 def run_along(method: str | Method, hyper: Any, trace: Trace, *, steps: int, **given: Any) -> AlongTrace:
     """The time of a run on links whose bandwidth and latency follow a trace.
 

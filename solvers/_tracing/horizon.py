@@ -1,0 +1,45 @@
+"""The number of steps that the current question is about.
+
+Beyond them a user's step may be undefined, like a table of step sizes, or very slow, like a recursion in t.  So the
+clock of such a step is read only up to this "horizon".  A clock that was cut short never counts as complete.
+"""
+
+from __future__ import annotations
+
+import functools
+import math
+import numbers
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import ParamSpec, TypeVar
+
+Arguments = ParamSpec("Arguments")
+Answer = TypeVar("Answer")
+
+HORIZON: ContextVar[float] = ContextVar("horizon", default=math.inf)
+
+
+@contextmanager
+def within(steps: float) -> Iterator[None]:
+    """Set the horizon.  With inf, what is found does not depend on the question."""
+    token = HORIZON.set(steps)
+    try:
+        yield
+    finally:
+        HORIZON.reset(token)
+
+
+def within_its_steps(ask: Callable[Arguments, Answer]) -> Callable[Arguments, Answer]:
+    """Decorate a question whose keyword ``steps`` is its horizon."""
+
+    @functools.wraps(ask)
+    def asked(*arguments: Arguments.args, **named: Arguments.kwargs) -> Answer:
+        steps = named.get("steps")
+        # What these options mean depends on the operations of all steps.
+        has_options = any(named.get(name) is not None for name in ("sampled", "delays"))
+        needs_all = has_options or str(named.get("start")) == "reachable"
+        with within(max(1, int(steps)) if isinstance(steps, numbers.Integral) and not needs_all else math.inf):
+            return ask(*arguments, **named)
+
+    return asked
