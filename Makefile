@@ -59,6 +59,7 @@ $(STEPS): $(VENV)/.installed-dev
 	$(BIN)/python website/renew.py $@ --name "$(NAME)"
 
 release-check: $(VENV)/.installed-dev
+	$(PYTEST) -m exhaustive tests/website/test_guides.py
 	$(BIN)/python tests/package/check_release.py
 
 # The manual as a site.  It takes the stored pages and notebooks as they are, and any warning is an error.

@@ -22,16 +22,6 @@ GUIDE = (ROOT / "docs" / "guides" / "methods.md").read_text(encoding="utf-8")  #
 LEMMA = (ROOT / "examples" / "false_lemma.md").read_text(encoding="utf-8")  # the README links to it
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
 COMMAND = re.compile(r"(?:^    |^\$ |\| `)(verify-rates [^`\n]*)", re.MULTILINE)
-# The guide leaves train.py to its reader.  This loop is the template's method.
-TRAINING_LOOP = """
-def optimiser(x, w):
-    while True:
-        models = [x] * w.n
-        for _ in range(2):
-            models = [model - 0.1 * w.grad(model, i) for i, model in enumerate(models)]
-        x = sum(models) / w.n
-        yield x
-"""
 PROGRAM = re.compile(r"^```python\n(.*?)^```", re.MULTILINE | re.DOTALL)
 RELEASED = re.compile(r"^## (\S+) \(\d{4}-\d\d-\d\d\)$", re.MULTILINE)  # a heading of the changelog with its date
 
@@ -70,7 +60,7 @@ def try_out(archive: Path, folder: Path) -> None:
     run("python", "-c", f"import verify_rates; assert verify_rates.__version__ == {json.dumps(PROJECT['version'])}")
     (folder / "readme.py").write_text("\n".join(PROGRAM.findall(README + LEMMA)), encoding="utf-8")
     run("python", "readme.py")
-    (folder / "train.py").write_text(TRAINING_LOOP, encoding="utf-8")
+    shutil.copy(ROOT / "tests" / "support" / "training_loop.py", folder / "train.py")
     for command in COMMAND.findall(README + GUIDE):
         if "examples/" not in command:  # that folder is not installed
             run(*shlex.split(command, comments=True))
