@@ -143,6 +143,7 @@ def test_a_broken_example_fails(page, complaint, reader):
 
 
 def test_examples_are_found_in_lists_and_tables():
-    page = "1. First:\n\n   ```python\n   x = 1\n   ```\n\n| a | `verify-rates show gd` |\n\n    A=1 python a.py \\\n      -b"
+    page = "1. First:\n\n   ```python\n   x = 1\n   ```\n\n| a | `verify-rates show gd` |\n\n"
+    page += "    A=1 python a.py \\\n      -b"
     commands = [Example(command=("verify-rates", "show", "gd")), Example(command=("python", "a.py", "-b"))]
     assert list(examples_of(page)) == [Example(program="x = 1\n"), *commands]
