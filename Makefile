@@ -13,7 +13,7 @@ PROCESSES ?= 2
 # Each process takes a stretch of neighbouring tests, which share their costly fixtures.
 PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
 
-STEPS := theorems verdicts proofs comparisons complexities limits tables docs gallery figures notebooks reference stub
+STEPS := theorems verdicts proofs comparisons complexities limits tables timings docs gallery figures notebooks reference stub
 
 .PHONY: install demo lean verify test audit lint types imports $(STEPS) release-check site clean
 
@@ -58,6 +58,9 @@ NAME :=
 $(STEPS): $(VENV)/.installed-dev
 	$(BIN)/python website/renew.py $@ --name "$(NAME)"
 
+timings: $(VENV)/.installed-peers
+timings: export OMP_NUM_THREADS = 1
+
 release-check: $(VENV)/.installed-dev
 	$(PYTEST) -m exhaustive tests/website/test_guides.py
 	$(BIN)/python tests/package/check_release.py
@@ -85,6 +88,10 @@ $(VENV)/.installed: pyproject.toml constraints.txt | $(VENV)/bin/python
 $(VENV)/.installed-test: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(PIP) --editable ".[test]"
 	touch $@ $(VENV)/.installed
+
+$(VENV)/.installed-peers: $(VENV)/.installed-dev
+	$(PIP) --editable ".[peers]"
+	touch $@
 
 $(VENV)/.installed-docs: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(PIP) --editable ".[docs]"

@@ -1,60 +1,36 @@
-"""Rates from Lyapunov functions: the times of long rounds, and a comparison with AutoLyap.
-
-AutoLyap is compared where it is installed.  Times are CPU seconds on one thread, without imports.
-"""
+"""Rates from Lyapunov functions, against AutoLyap: python benchmarks/contraction.py [--docs]"""
 
 from __future__ import annotations
 
 import importlib.util
+import sys
 import time
 import warnings
 from collections.abc import Callable, Iterator
 from functools import partial
+from importlib.metadata import version
 from typing import Any
 
+from page import origin, write_section
 from threadpoolctl import threadpool_limits
 
 import verify_rates as vr
 
-APART = {"zeta2_star": None}
-OUTER = {"over": {"alpha": (0.2, 3.0), "beta": (0.0, 0.9)}, "mu": 0.1}
-CASES: dict[str, tuple[str, str, dict[str, Any], dict[str, Any]]] = {
-    "SCAFFOLD, H = 20, gamma = 1, mu = 0.0025": (
-        "contraction",
-        "scaffold",
-        {"gamma": 1, "H": 20},
-        APART | {"mu": 0.0025},
-    ),
-    "SCAFFOLD, H = 20, gamma = 0.5, mu = 0.02": (
-        "contraction",
-        "scaffold",
-        {"gamma": 0.5, "H": 20},
-        APART | {"mu": 0.02},
-    ),
-    "SCAFFOLD, H = 30, gamma = 1, mu = 0.001": (
-        "contraction",
-        "scaffold",
-        {"gamma": 1, "H": 30},
-        APART | {"mu": 0.001},
-    ),
-    "tune outer Nesterov's alpha and beta, H = 2": ("tune", "outer_nesterov", {"gamma": 1, "H": 2}, OUTER),
-}
+TEXT = """## Rates against AutoLyap
+
+{origin}
+AutoLyap {version} runs with Clarabel, as we do. The first three settings come from its documentation.
+Times are CPU seconds on one thread. The two tools take turns in one process, and the second call of each counts.
+{table}
+
+It bisects on the solver's report of feasibility, so its factor can lie on either side of our verified interval.
+For rates of order 1/N it does not give the constant."""
 
 
 def timed(work: Callable[[], Any]) -> tuple[Any, float]:
     """The result and its CPU seconds."""
     began = time.process_time()
     return work(), time.process_time() - began
-
-
-def long_rounds() -> Iterator[str]:
-    """A table of the verified ends and the times of the cases."""
-    vr.contraction("gd", {"gamma": 1}, mu=0.1)  # the first call imports the solvers
-    yield from ("", "| case | verified factor | seconds |", "| --- | --- | --- |")
-    for case, (function, method, hyper, problem) in CASES.items():
-        answer, seconds = timed(partial(getattr(vr, function), method, hyper, **problem))
-        contraction = answer.best if function == "tune" else answer
-        yield f"| {case} | [{contraction.lower:.8f}, {contraction.upper:.8f}] | {seconds:.2f} |"
 
 
 def against_autolyap() -> Iterator[str]:
@@ -158,11 +134,14 @@ def _row(case: str, ours: Any, other: Any) -> str:
 
 
 def main() -> None:
-    """Print the tables."""
-    peer = against_autolyap() if importlib.util.find_spec("autolyap") else ["", "AutoLyap is not installed."]
+    if not importlib.util.find_spec("autolyap"):
+        sys.exit("AutoLyap is not installed; run pip install '.[peers]'.")
     with threadpool_limits(1):
-        for line in (*long_rounds(), *peer):
-            print(line)
+        table = "\n".join(against_autolyap())
+    text = TEXT.format(origin=origin(__file__), version=version("autolyap"), table=table)
+    print(text)
+    if "--docs" in sys.argv:
+        write_section(text)
 
 
 if __name__ == "__main__":

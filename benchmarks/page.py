@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import datetime
+import os
 import re
 from pathlib import Path
 
@@ -13,6 +15,14 @@ def processor() -> str:
     from llvmlite import binding
 
     return f"`{binding.get_host_cpu_name()}`"
+
+
+def origin(script: str) -> str:
+    """A sentence on how a timing was made.  Ask for it after the work, whose load it reads."""
+    cores = os.cpu_count() or 1
+    load = ", which were busy with other work" if os.getloadavg()[0] > cores else ""
+    when = datetime.date.today()
+    return f"`benchmarks/{Path(script).name}` measured this on {when}, on {cores} cores of {processor()}{load}."
 
 
 def write_section(text: str) -> None:

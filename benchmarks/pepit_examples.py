@@ -25,6 +25,8 @@ from pathlib import Path
 from typing import Any, NamedTuple
 from unittest.mock import patch
 
+from page import origin
+
 ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT / "tests" / "support"))
 examples = importlib.import_module("from_pepit")
@@ -38,7 +40,6 @@ WARM_UP = ("unconstrained/gradient_descent", "composite/bregman_proximal_point",
 class Timed(NamedTuple):
     result: Any
     cpu: float = math.nan
-    wall: float = math.nan
 
 
 class Row(NamedTuple):
@@ -49,8 +50,8 @@ class Row(NamedTuple):
 
 def timed(call: Callable[[], Any]) -> Timed:
     gc.collect()
-    cpu, wall = time.process_time(), time.perf_counter()
-    return Timed(call(), time.process_time() - cpu, time.perf_counter() - wall)
+    cpu = time.process_time()
+    return Timed(call(), time.process_time() - cpu)
 
 
 def pepit(name: str, solver: str, **changes: Any) -> Timed:
@@ -106,15 +107,13 @@ def line(row: Row) -> str:
     )
     cells = [row.name.split("/")[1], ", ".join(classes), found.statement["measure"], str(found.statement["steps"])]
     cells += ["" if published is None else f"{published:.8g}", f"{value:.8g}" + " †" * failed, ends(found)]
-    cells += ["" if math.isnan(side.cpu) else f"{side.cpu:.3f} / {side.wall:.3f}" for side in (row.theirs, row.ours)]
+    cells += ["" if math.isnan(side.cpu) else f"{side.cpu:.3f}" for side in (row.theirs, row.ours)]
     return f"| {' | '.join(cells)} |".replace("_", " ")
 
 
 def summary(rows: list[Row], solver: str | None) -> list[str]:
     def total(sides: list[Timed]) -> str:
-        return (
-            f"{sum(side.cpu for side in sides):.1f} CPU seconds ({sum(side.wall for side in sides):.1f} wall seconds)"
-        )
+        return f"{sum(side.cpu for side in sides):.1f} CPU seconds"
 
     close = [row.ours.result for row in rows if narrow(row.ours.result)]
     exact = sum(found.exact for found in close)
@@ -148,10 +147,11 @@ def write_page(rows: list[Row], solver: str) -> None:
         "published",
         "PEPit",
         "ours",
-        "PEPit, CPU / wall s",
-        "ours, CPU / wall s",
+        "PEPit, CPU s",
+        "ours, CPU s",
     ]
-    lines = [MARK, "", *summary(rows, solver)]
+    how = "The two tools take turns in one process, and each solves each example once."
+    lines = [MARK, "", f"{origin(__file__)} {how}", "", *summary(rows, solver)]
     for family, folder in examples.FAMILIES.items():
         lines += [
             "",

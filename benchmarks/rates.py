@@ -1,12 +1,13 @@
-"""How the cost of a rate grows with the delay, the local steps and the state's fields."""
+"""How the cost of a rate grows with the delay, the local steps and the state's fields.  --docs keeps the table."""
 
 from __future__ import annotations
 
+import sys
 import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from page import processor, write_section
+from page import origin, write_section
 from threadpoolctl import threadpool_limits
 
 import verify_rates as vr
@@ -70,7 +71,7 @@ def timed(case: Case) -> tuple[Rate, float, float]:
 
 
 def main() -> None:
-    """Write the section."""
+    """Print the rows."""
     vr.certify_rate("gd", {"gamma": 1}, mu=0.1)  # the first call imports the solvers
     rows = []
     smallest: dict[str, float] = {}
@@ -83,7 +84,7 @@ def main() -> None:
     lines = [
         "## Rates: delays, local steps and fields",
         "",
-        f"One run of `python benchmarks/rates.py` on {processor()}, in CPU seconds on one thread.",
+        f"{origin(__file__)} Times are CPU seconds of one call on one thread.",
         f"gamma is {GAMMA}/L and mu/L is {PROBLEM['mu']}, for {PROBLEM['n']} workers with sigma2 = 1. "
         f"`dd_ef_sgd` has delta = {COMPRESSED['delta']}, and `local_sgd` has zeta2_star = 1.",
         "",
@@ -91,7 +92,8 @@ def main() -> None:
         "| --- | --- | --- | --- | --- | --- |",
         *rows,
     ]
-    write_section("\n".join(lines))
+    if "--docs" in sys.argv:
+        write_section("\n".join(lines))
 
 
 if __name__ == "__main__":

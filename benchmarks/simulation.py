@@ -19,7 +19,7 @@ from pathlib import Path
 os.environ.setdefault("OMP_NUM_THREADS", "1")  # the loop's products are too small for more
 
 import numpy as np
-from page import processor, write_section
+from page import origin, write_section
 
 from verify_rates.problems import get_problem
 from verify_rates.solvers._engine.run import simulate
@@ -30,7 +30,7 @@ DENSE = ((1797, 64), (20_000, 300), (20_000, 784))  # rows and columns; the firs
 SHORTER = 5  # the slow contestants take this many times fewer steps
 TEXT = """## Simulation against NumPy and JAX
 
-`python benchmarks/simulation.py --docs` wrote this section on the processor {processor}.
+{origin}
 The job is `ef_sgd` with top-12 on logistic regression ({data}), with 10 workers and batches of 32.
 Times are microseconds for one step of one worker, without compilation; the best of {repeats} calls counts.
 The ratios vary by 20 % between runs, and a busy machine raises them.
@@ -43,13 +43,10 @@ Binary data with at most 128 columns, such as a9a, have their own kernel on proc
 Other processors are slower.
 
 **No GPU was measured.** `python benchmarks/gpu.py` compares CuPy with NumPy if you have one."""
-BUSY = """The machine was busy with other work. \
-That slows the loop more than the engine, so an idle machine gives smaller ratios.
-"""
 DENSE_TEXT = """## Simulation on dense data
 
-`python benchmarks/simulation.py --docs` wrote this section on the processor {processor}.
-{busy}Times are microseconds of CPU time for one step of one worker.
+{origin}
+Times are microseconds of CPU time for one step of one worker.
 The jobs are logistic regressions with 10 workers and batches of 32, on the digits and on two random tables.
 `ef_sgd` sends a tenth of the entries, and `local_sgd` averages after 8 steps. The best of {repeats} calls counts.
 
@@ -216,14 +213,13 @@ def dense_rows(problem, steps, repeats):
 def dense_section(given):
     steps = max(H, given.steps // SHORTER)
     rows = [row for shape in DENSE for row in dense_rows(dense_problem(*shape), steps, given.repeats)]
-    busy = BUSY if os.getloadavg()[0] > os.cpu_count() else ""
-    return DENSE_TEXT.format(rows="\n".join(rows), repeats=given.repeats, processor=processor(), busy=busy)
+    return DENSE_TEXT.format(rows="\n".join(rows), repeats=given.repeats, origin=origin(__file__))
 
 
 def binary_section(given):
     problem = get_problem("logistic", data=given.data, n=N, lam=LAM, batch=BATCH)
     rows = table(problem, contestants(problem, given.steps, given.seeds, given.threads), given.repeats)
-    return TEXT.format(rows=rows, data=Path(given.data).stem, repeats=given.repeats, processor=processor())
+    return TEXT.format(rows=rows, data=Path(given.data).stem, repeats=given.repeats, origin=origin(__file__))
 
 
 def main() -> None:

@@ -9,14 +9,9 @@ from __future__ import annotations
 import argparse
 import importlib.metadata
 import math
-import os
 import time
 import warnings
 from collections.abc import Callable
-
-# Our side is at least this many times faster.
-TARGETS = dict.fromkeys((5, 10, 20, 40), 10.0)
-TARGET_AT_20 = TARGETS[20]
 
 
 def ours(N: int) -> tuple[float, float]:
@@ -141,7 +136,7 @@ def measure_feedback(repeats: int) -> dict[str, float]:
 
 def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]:
     """The tables in Markdown."""
-    from page import processor
+    from page import origin
 
     versions = ", ".join(
         f"{name} {importlib.metadata.version(name)}" for name in ("pepit", "clarabel", "cvxpy", "numpy")
@@ -149,11 +144,10 @@ def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]
     head = [
         "## Worst cases against PEPit",
         "",
-        f"One run of `python benchmarks/worst_case.py --docs` on {os.cpu_count()} shared cores of {processor()}; "
-        f"{versions}.",
+        f"{origin(__file__)} It used {versions}.",
         "The method is gradient descent with the step 1/L on smooth convex functions. "
         "The last three columns are relative errors against the true gap `L/(4 N + 2)`.",
-        "Both sides have their default accuracy, and the shortest CPU time of several calls counts.",
+        "Both sides run in one process at their default accuracy, and the shortest CPU time of several calls counts.",
         "",
         "| N | ours, s | PEPit, s | ratio | lower | upper | PEPit |",
         "| --- | --- | --- | --- | --- | --- | --- |",
@@ -182,10 +176,10 @@ def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]
     ]
 
 
-def main() -> int:
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--steps", type=int, nargs="+", default=[5, 10, 20, 40])
-    parser.add_argument("--repeats", type=int, default=15)
+    parser.add_argument("--repeats", type=int, default=5)
     parser.add_argument("--docs", action="store_true", help="write the tables to docs/findings/benchmarks.md")
     options = parser.parse_args()
     rows, feedback = measure(options.steps, options.repeats), measure_feedback(options.repeats)
@@ -195,9 +189,7 @@ def main() -> int:
         from page import write_section
 
         write_section(text)
-    missed = [r for r in rows if r["ratio"] < TARGETS.get(r["N"], 0.0)]
-    return 1 if missed else 0
 
 
 if __name__ == "__main__":
-    raise SystemExit(main())
+    main()

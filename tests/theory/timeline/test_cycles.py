@@ -14,7 +14,7 @@ from verify_rates.theory._timeline.tasks.cycles import cycle_ratio
 
 GRAPHS = 1_000
 ROUNDING = 16 * 2.0**-52  # a cycle of at most 7 edges: 6 sums and one division, twice over
-ROUNDS = 100  # of Howard's algorithm on 10,000 nodes; benchmarks/timeline.py takes the time
+ROUNDS = 100  # of Howard's algorithm on 10,000 nodes
 
 
 def draw(rng):
