@@ -20,7 +20,7 @@ from guide_reader import ROOT, variables_for, write_files
 import verify_rates as vr
 from verify_rates._arguments.userfile import forget
 from verify_rates.cli import main
-from verify_rates.solvers.method import REGISTRY, methods
+from verify_rates.solvers.method import REGISTRY
 
 PAGES = {file.stem: file for file in (ROOT / "README.md", *sorted((ROOT / "docs" / "guides").rglob("*.md")))}
 LONG_WORK = (
@@ -47,18 +47,15 @@ def stop(*_, **__):
 
 @pytest.fixture
 def reader(tmp_path, monkeypatch):
-    """A folder with the reader's files, and a catalogue without the methods of other tests."""
+    """A folder with the reader's files, and a catalogue in which the name my_method is free."""
     write_files(tmp_path)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("HF_HUB_OFFLINE", "1")
     monkeypatch.delenv("VERIFY_RATES_PROOF_SECONDS")
-    before = dict(methods())
-    REGISTRY.pop("my_method", None)
+    monkeypatch.delitem(REGISTRY, "my_method", raising=False)
     yield
     for file in tmp_path.rglob("*.py"):
         forget(file)
-    REGISTRY.clear()
-    REGISTRY.update(before)
 
 
 def follow(page, to_the_end):
@@ -96,6 +93,8 @@ def run_program(program, variables, patch):
     try:
         exec(program, variables)
     finally:
+        for defined in [key for key, method in REGISTRY.items() if method is variables.get(key)]:
+            del REGISTRY[defined]  # a command of the page runs in another process, and may take the name again
         if (distributed := sys.modules.get("torch.distributed")) and distributed.is_initialized():
             distributed.destroy_process_group()
 
@@ -129,7 +128,7 @@ def test_the_examples_of_a_page_run_to_their_end(page, reader):
     [
         ("    verify-rates plan --latency soon --bandwidth 1Gbit/s --size 1MB --compute 1s", "soon"),
         ("Try `verify-rates compare gd --data missing.csv`.", "missing.csv"),
-        ("```console\n$ verify-rates simulate gd gamma=1 tau=2\n```", "tau"),
+        ("```console\n$ verify-rates simulate gd gamma=1 tau=2 --steps 9\n```", "tau"),
         ("    torchrun examples/train.py --no-such-option", "no-such-option"),
         ("```python\nvr.check(['matcha.1'])\nvr.check(suit='full')\n```", "suit"),
         ("```python\nimport verify_rates\nprint(model)\n```", "model"),
