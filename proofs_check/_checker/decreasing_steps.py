@@ -99,6 +99,7 @@ def _check_statement(certificate: dict, statement: Scaled) -> None:
     _need(not statement.every_H or statement.every_H.count == "H", "the local steps have weights")
     formulas = [*(formula for _, formula, _ in subject.problem.formulas), *certificate.get("summed", ())]
     _need(all(STEP_SIZE not in names_in(str(one)) for one in formulas), "an assumption depends on the step size")
+    _need(STEP_SIZE not in names_in(str(certificate["measure"])), "the measure depends on the step size")
 
 
 def _with_shorter_step(piece: Piece, proof: dict, ratio: Scalar) -> Piece:
