@@ -184,3 +184,12 @@ def test_a_constant_whose_last_digits_decide_leaves_the_question_open():
     (result,) = checked(corollary, bad=False)
     assert result.verdict.value == "inconclusive" and not result.looks_false
     assert result.message.startswith("rounding left some directions open")
+
+
+def test_runs_take_over_where_no_precision_is_enough():
+    def corollary(let, bad):
+        T = let.integer("T")
+        let.order("rate", 1 / (1 - math.exp(-T)) - 1, math.exp(-(2 if bad else 1) * T), over="T")
+
+    assert checked(corollary, bad=True).results[0].looks_false
+    assert not checked(corollary, bad=False).results[0].looks_false

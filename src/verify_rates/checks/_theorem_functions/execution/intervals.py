@@ -23,7 +23,7 @@ from verify_rates.checks._theorem_functions.execution.functions import Skip
 
 DOUBLE_RTOL = 1e-9  # of a constant that Python has computed in doubles; 1 - 0.999999 is off by 3e-11
 TIE_RTOL = 1e-300  # no precision separates equal numbers, so overlapping intervals this narrow compare as equal
-ALLOWS_TIES = ContextVar("allows_ties", default=False)  # but only once no higher precision is left to try
+ALLOWS_TIES = ContextVar("allows_ties", default=False)  # without it, they are undecided
 
 
 class Undecided(Exception):

@@ -90,8 +90,8 @@ class Finding:
             return self.suspicion.reason
         if self.has_large_constant:
             return f"its hidden constant would have to exceed {self.reach(WHOLE):.2g}, but no steady growth was found"
-        if self.is_formula and self.open_directions:
-            return "rounding left some directions open; write a constant such as 2**0.5 as math.sqrt(2)"
+        if self.open_directions:
+            return "rounding left some directions open; constants such as 2**0.5 or 1 - 0.9 can cause that"
         if self.is_formula:
             return ""
         if self.cases < FEWEST_CASES:

@@ -108,7 +108,7 @@ def compare_formulas(runner: Runner, finding: Finding) -> None:
             break
         else:
             left_open += 1
-    finding.is_formula = cases + left_open > min(FEWEST_CASES, len(directions) / 3)
+    finding.is_formula = cases > min(FEWEST_CASES, len(directions) / 3)
     finding.cases += cases
     finding.open_directions = left_open
 
@@ -128,7 +128,8 @@ def _evaluate(runner: Runner, name: str, powers: dict[str, int], refinement: int
     """The ratio stays 0 if the case breaks an assumption or has no value."""
     let = _FormulaLet(name, runner.theorem.fixed, powers, digits)
     bits = refinement * int(LEAST_BITS + BITS_PER_DIGIT * digits * sum(map(abs, powers.values())))
-    intervals.ALLOWS_TIES.set(refinement == REFINEMENTS[-1])
+    # Far out, unequal numbers come as close as a tie.  So there it takes the highest precision to call one.
+    intervals.ALLOWS_TIES.set(digits <= 2 * NEAR or refinement == REFINEMENTS[-1])
     try:
         with ctx.workprec(bits), replacing(runner.namespaces, intervals.list_stand_ins):
             runner.theorem(let)
