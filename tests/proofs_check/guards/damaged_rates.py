@@ -34,6 +34,7 @@ def uses(*row):
 
 CONVEX_TERM = {"name": "g", "mu": "0", "L": None}
 CHANGING = {"problem.consensus": ["1/2", "1"]}
+EXPECTED_SMOOTHNESS = {"problem.expected_smoothness": "1"}
 ANY_START = {"initial": DISTANCE}
 
 STATEMENTS = Table(
@@ -80,6 +81,20 @@ PROBLEMS = Table(
         ("has no mu", {"problem.functions": "smooth", "problem.mu": "1/2"}),
         ("n must be a whole number", {"problem.n": "3/2"}),
         ("a constant is negative", {"problem.sigma2": "-1"}),
+        ("delta is at most 1", {"problem.delta": "2"}),
+        ("nonconvex functions have no x*", NONCONVEX | {"problem.zeta2_star": "1"}),
+        ("takes shared terms only", {"problem.zeta2_sup": "1", "problem.others": [CONVEX_TERM | {"name": "g_i"}]}),
+        ("needs sigma2", {"problem.noise_growth": "1", "problem.sigma2": None}),
+        ("needs zeta2_sup", {"problem.dissimilarity": "1"}),
+        ("needs sigma2, smooth", EXPECTED_SMOOTHNESS | {"problem.sigma2": None}),
+        ("smooth convex functions", EXPECTED_SMOOTHNESS | NONCONVEX),
+        ("and no noise_growth", EXPECTED_SMOOTHNESS | {"problem.noise_growth": "1"}),
+        ("1 to n workers are sampled", {"problem.sampled": "3"}),
+        ("mask is a probability", {"problem.mask": "2"}),
+        ("L_sample is at least L", {"problem.L_sample": "1/2"}),
+        ("tau is whole", {"problem.tau": "3/2"}),
+        ("fade lies in", {"problem.fade": "2"}),
+        ("needs nonconvex functions", {"problem.pl": "1"}),
         ("picks delays or coins", {"problem.picked": ["noise"]}),
         ("a sum needs convex functions", NONCONVEX | {"problem.others": [CONVEX_TERM]}),
         ("lists functions in their order", {"problem.objective": [0, 0]}),
@@ -218,6 +233,7 @@ CONDITIONS = Table(
         ("is no projection", calls(GRAD, operate("normalise")) | uses("noisy call", 1, 0, "1")),
         ("no noise comes before", calls(operate("on_ball")) | uses("noisy call", 0, 0, "1")),
         ("after the rest", calls(GRAD, operate("on_ball", at=deviation({3: "1"}))) | uses("noisy call", 1, 0, "1")),
+        ("has no sigma2", EXPECTED_SMOOTHNESS | calls(GRAD, operate("on_ball")) | uses("noisy call", 1, 0, "1")),
         ("is one of theorems", calls(GRAD, operate("on_ball")) | uses("bias", 1, "1")),
         ("smooth in a norm", WITH_CORNERS | uses("gradient in norm", 1, 1, "1")),
         ("by bounded results alone", uses("gradient in norm", 0, 1, "1")),
@@ -261,6 +277,7 @@ SUMMED_ROUNDS = Table(
         ("does not begin with a local step", {"steps.1.vectors.1": SPARE}),
         ("too many digits", FADING | {"summed": ["100000", "1"]}),
         ("bounds the noise of these local steps", FADING | {"problem.noise_growth": "1"} | uses("drift", 0, "1")),
+        ("bounds the noise of these local steps", FADING | EXPECTED_SMOOTHNESS | uses("drift", 0, "1")),
         ("measured only at its ends", {"take": "mean_of_steps"}),
     ],
 )

@@ -77,6 +77,7 @@ STATEMENTS = Table(
         ("sigma2 is 'sigma2'", {"problem.sigma2": "1"}),
         ("a compressor has delta or omega", {"problem.delta": "1/2", "problem.omega": "1"}),
         ("delta, omega or Delta2", calls(["compress", X])),
+        ("expected_smoothness is a number", {"problem.expected_smoothness": "L"}),
         ("has the Euclidean norm", {"problem.norm": ["max", "0"]}),
         ("needs a number for d", {"problem.d": "d"} | calls(operate("polar", "1"))),
         ("an operator is one of", calls(operate("ones"))),
