@@ -14,6 +14,7 @@ from fractions import Fraction
 from functools import partial
 from numbers import Rational
 from types import SimpleNamespace
+from typing import cast
 
 import numpy as np
 from flint import arb
@@ -110,11 +111,11 @@ class Interval:
     __eq__, __hash__ = _comparison(operator.eq), object.__hash__
 
 
-def _extreme(choose: Callable[..., arb]) -> Callable[..., Interval]:
+def _extreme(choose: Callable) -> Callable[..., Interval]:
     """Extend min or max.  Without a key they need no comparison, so they pass over ties."""
 
     def extended(*arguments: list[Interval], key: Callable[..., Interval] | None = None) -> Interval:
-        items = list(arguments[0] if len(arguments) == 1 else arguments)
+        items = cast("list[Interval]", list(arguments[0] if len(arguments) == 1 else arguments))
         if key:
             return choose(items, key=key)
         return Interval(choose(enclose(x).low for x in items), choose(enclose(x).high for x in items))
