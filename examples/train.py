@@ -1,9 +1,12 @@
 """Train a classifier of digits with delayed top-k or with DiLoCo.
 
 torchrun --nproc-per-node 2 examples/train.py
+
+With --checkpoints FOLDER it may be killed at any moment, and goes on from the newest whole checkpoint.
 """
 
 import argparse
+import os
 from pathlib import Path
 
 import torch
@@ -19,12 +22,16 @@ parser.add_argument("--diloco", action="store_true", help="DiLoCo with AdamW, in
 parser.add_argument("--latency", help="one way, such as 40ms, or the output of ping")
 parser.add_argument("--bandwidth", help="such as 100Mbit/s, or the output of iperf3")
 parser.add_argument("--checkpoints", type=Path, help="a folder for them")
-parser.add_argument("--resume", type=int, default=0, help="the step of a checkpoint that all ranks have")
+parser.add_argument("--resume", type=int, help="the step of a checkpoint, or 0 to start anew; by default the newest")
 options = parser.parse_args()
 if options.resume and not options.checkpoints:
     parser.error("--resume needs --checkpoints.")
 
+# After a restart, torchrun's store still has the addresses of the dead ranks.  So this group connects only when it is
+# first used.  That is after torch_optimizer, which waits until all ranks are back.
+os.environ["TORCH_GLOO_LAZY_INIT"] = "1"
 dist.init_process_group("gloo")
+del os.environ["TORCH_GLOO_LAZY_INIT"]
 rank, ranks = dist.get_rank(), dist.get_world_size()
 pixels, labels = map(torch.tensor, load_digits(return_X_y=True))
 images = pixels.float() / 16
@@ -43,10 +50,21 @@ def checkpoint(step: int) -> Path:
     return options.checkpoints / f"step{step}-rank{rank}.pt"
 
 
-if options.resume:
-    opt.load_state_dict(torch.load(checkpoint(options.resume), weights_only=True))
+def newest_step() -> int:
+    """A mark on any host shows that all ranks have saved that step."""
+    marks = options.checkpoints.glob("*.complete") if options.checkpoints else []
+    step = torch.tensor(max((int(mark.stem) for mark in marks), default=0))
+    dist.all_reduce(step, dist.ReduceOp.MAX)
+    return int(step)
 
-for step in range(options.resume + 1, STEPS + 1):
+
+done = newest_step() if options.resume is None else options.resume
+if done:
+    opt.load_state_dict(torch.load(checkpoint(done), weights_only=True))
+    if rank == 0:
+        print(f"resuming after step {done}")
+
+for step in range(done + 1, STEPS + 1):
     torch.manual_seed(step * ranks + rank)  # a resumed run draws the same batches
     rows = own_rows[torch.randint(len(own_rows), (BATCH,))]
     opt.zero_grad()
@@ -59,10 +77,12 @@ for step in range(options.resume + 1, STEPS + 1):
     if rank == 0:
         print(f"step {step}: held-out accuracy {accuracy:.1%}")
     if options.checkpoints:
-        options.checkpoints.mkdir(exist_ok=True)
+        options.checkpoints.mkdir(parents=True, exist_ok=True)
         torch.save(opt.state_dict(), checkpoint(step))
+        dist.barrier()
+        (options.checkpoints / f"{step}.complete").touch()
 
 opt.finish()
-if rank == 0:
+if rank == 0 and done < STEPS:
     print(opt.summary(options.latency, options.bandwidth))
 dist.destroy_process_group()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Mapping
+from functools import lru_cache
 from numbers import Integral
 from types import ModuleType
 from typing import NamedTuple
@@ -53,9 +54,15 @@ def joined(tiled: Iterable[np.ndarray], like: np.ndarray, xp: ModuleType) -> np.
     return xp.concat(parts, axis=-1)
 
 
+@lru_cache
+def _basis_on(xp: ModuleType, side: int) -> np.ndarray:
+    """It is kept, since each upload would make the host wait for a GPU."""
+    return xp.asarray(np.array(dct_basis(side)))
+
+
 def cosine_transform(tiles: np.ndarray, xp: ModuleType, inverse: bool = False) -> np.ndarray:
     """The orthonormal DCT-II along both sides of every tile."""
-    left, right = (xp.asarray(np.array(dct_basis(side))) for side in tiles.shape[-2:])
+    left, right = (_basis_on(xp, side) for side in tiles.shape[-2:])
     return left.T @ tiles @ right if inverse else left @ tiles @ right.T
 
 

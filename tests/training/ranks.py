@@ -4,6 +4,7 @@ import gc
 import multiprocessing
 import os
 import tempfile
+import traceback
 
 import cloudpickle
 import torch
@@ -26,6 +27,7 @@ def _main(job, rank, n, store, pipe):
     try:
         result = cloudpickle.loads(job)(rank)
     except Exception as error:
+        traceback.print_exc()
         result = error
     pipe.send_bytes(cloudpickle.dumps(result))
     pipe.recv()  # it stays until all have answered

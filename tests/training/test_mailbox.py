@@ -4,15 +4,18 @@ import math
 import os
 import signal
 import time
+import weakref
+from collections import defaultdict
 from types import SimpleNamespace
 
 import pytest
 import torch
 import torch.distributed as dist
-from ranks import PATIENCE, delayed_top_k, loss_of, network, on_ranks, train, weights
+from ranks import PATIENCE, delayed_top_k, network, on_ranks, train, weights
 from waiting import wait_until
 
 import verify_rates as vr
+from verify_rates._training import channel, connection
 from verify_rates._training import mailbox as mailbox_module
 
 pytestmark = pytest.mark.slow
@@ -75,7 +78,7 @@ def test_a_common_pause_is_no_fault():
         train(model, opt, [rank], range(3))
         opt.state_dict()  # it waits for the messages under way
         pause = 2 * opt._mailbox.timeout
-        mailbox_module.time = SimpleNamespace(monotonic=lambda: time.monotonic() + pause)  # in this process only
+        mailbox_module.time = SimpleNamespace(monotonic=lambda: time.monotonic() + pause, sleep=time.sleep)
         if rank == 0:  # it waits for one poll, in which rank 1 is still silent
             opt._mailbox.wait(iter([False, True]).__next__)
         dist.barrier()
@@ -175,20 +178,86 @@ def test_a_ddp_wrapper(wraps_first):
     assert_all_say("DistributedDataParallel", job, n=2)
 
 
-def test_a_grad_scaler_may_only_skip_on_all_ranks():
-    def job(rank, overflowing):
-        model, scaler = network(dtype=torch.float32), torch.amp.GradScaler("cpu")
-        opt = vr.torch_optimizer("gd", model.parameters(), {"lr": 0.1})
-        for t in range(4):
-            opt.zero_grad()
-            scaler.scale(loss_of(model, rank, t) * (1e38 if t == 1 and rank in overflowing else 1)).backward()
-            if t == 2:
-                scaler.unscale_(opt)
-            scaler.step(opt)
-            scaler.update()
-        return weights(model)
+def test_on_macos_every_send_has_the_length_of_its_receive():
+    lengths = [0, 1, 256, 257, 1280, 70_001, 3 * channel.FRAME_BYTES + 5]
 
-    assert_all_say("rank 1 has its GradScaler skip", lambda rank: job(rank, [1]), n=2)
-    model = network(dtype=torch.float32)
-    right = train(model, torch.optim.SGD(model.parameters(), 0.1), [0, 1], [0, 2, 3])
-    torch.testing.assert_close(on_ranks(2, lambda rank: job(rank, [0, 1])), [right, right])
+    def job(rank):
+        seen = defaultdict(set)
+
+        def watch(name):
+            plain = getattr(dist.ProcessGroupGloo, name)
+
+            def watched(group, tensors, peer, tag):
+                seen[tag].add(tensors[0].nbytes)
+                return plain(group, tensors, peer, tag)
+
+            setattr(dist.ProcessGroupGloo, name, watched)
+
+        watch("send")
+        watch("recv")
+        channel.sys = SimpleNamespace(platform="darwin")
+        mailbox, peer = mailbox_module.Mailbox(PATIENCE), 1 - rank
+        messages = [(torch.arange(length) % 251).byte() for length in lengths]
+        exchanges = [mailbox.begin([(peer, message)], [peer]) for message in messages]
+        assert all(map(torch.equal, (mailbox.collect(exchange)[peer] for exchange in exchanges), messages))
+        mailbox.close()
+        assert len(seen) > 1 and all(len(sizes) == 1 for sizes in seen.values())
+        return mailbox.channels[peer].bytes_sent
+
+    assert max(on_ranks(2, job)) < sum(lengths) + 500 * len(lengths)
+
+
+def test_closing_waits_for_as_long_as_frames_leave(monkeypatch):
+    clock, link = SimpleNamespace(now=0), SimpleNamespace(last_frame=0, close=lambda: None)
+
+    def sleep(_):
+        clock.now += 1
+        link.last_frame = min(clock.now, 50)
+
+    monkeypatch.setattr(mailbox_module, "time", SimpleNamespace(monotonic=lambda: clock.now, sleep=sleep))
+    mailbox = mailbox_module.Mailbox(timeout=8)
+    mailbox.channels, mailbox._threads = {1: link}, [SimpleNamespace(is_alive=lambda: True, join=lambda _: None)]
+    mailbox.close()
+    assert clock.now == 50 + 8 + 1
+
+
+def test_a_rank_exits_while_the_other_waits_elsewhere():
+    def job(rank):
+        mailbox_module.EXIT_SECONDS = 0.1
+        model = network()
+        opt = vr.torch_optimizer("local_sgd", model.parameters(), {"lr": 0.1, "H": 9})
+        train(model, opt, [rank], range(2))
+        if rank == 1:
+            opt._mailbox._at_exit()
+        dist.barrier()
+        if rank == 0:
+            with pytest.raises(RuntimeError, match=r"rank 1 (has left|is lost)"):
+                opt.finish()
+
+    on_ranks(2, job)
+
+
+@COLLECTIVES
+def test_a_dropped_optimiser_frees_its_state_and_sockets(collective):
+    def job(rank):
+        model, before = network(), len(os.listdir("/dev/fd"))
+        opt = delayed_top_k(model, collective=collective)
+        train(model, opt, [rank], range(3))
+        worker = weakref.ref(opt._worker)
+        del opt
+        assert worker() is None
+        wait_until(lambda: len(os.listdir("/dev/fd")) == before)
+
+    on_ranks(2, job)
+
+
+def test_each_attempt_gets_new_keys_in_the_same_store():
+    def job(rank):
+        prefixes = []
+        for late in range(3):
+            time.sleep(0.1 * (rank == late))
+            prefixes.append(connection._agree_on_prefix(dist.group.WORLD.get_group_store(), rank, 3, PATIENCE))
+        return prefixes
+
+    first, *others = on_ranks(3, job)
+    assert others == [first, first] and len(set(first)) == 3

@@ -211,7 +211,7 @@ def test_refusals_at_construction(name, options, group, words):
 @pytest.mark.parametrize(
     ("mistake", "words"),
     [
-        (lambda model, opt: model[0].bias.data.zero_(), "changed outside"),
+        (lambda model, opt: opt.eval(), "between eval"),
         (lambda model, opt: model[0].requires_grad_(False), "frozen"),
         (lambda model, opt: opt.add_param_group({"params": network().parameters()}), "cannot join"),
         (lambda model, opt: opt.averaged()(model[0].bias.data.zero_)(), "changed outside"),

@@ -1,6 +1,5 @@
 """On real processes, a method takes the steps of ``simulate``, resumes bit for bit, and sends what it is charged."""
 
-import io
 import warnings
 from typing import NamedTuple
 
@@ -9,37 +8,14 @@ import pytest
 import torch
 from ranks import loss_of, network, on_ranks, train, weights
 from shipped import shipped
+from trainable import TRAINABLE, question, through_a_file
 
 import verify_rates as vr
-from verify_rates._training.coverage import obstacle_to_training
-from verify_rates.solvers._step_inspection import every_word
 
 pytestmark = pytest.mark.slow
 
 STEPS, SEED = 14, 3
 ROUNDING = 1e-9  # sums in another order, which Adam's quotient and orthogonalising amplify
-CHOSEN = {"gamma": 0.02, "H": 4, "tau": 2, "p": 0.5, "warmup": 4, "Q": 1, "compressed": 2, "attackers": 1, "slow": 1}
-
-
-def question(method, **changes):
-    """Hyper-parameters that switch the method's features on, with the compressor and the topology that it needs."""
-    hyper = {name: 0.5 for name in method.hyper._fields if name not in method.hyper._field_defaults}
-    chosen = {**method.usual, **CHOSEN, **({"compressed": 1} if method.name == "muloco" else {}), **changes}
-    hyper |= {name: value for name, value in chosen.items() if name in method.hyper._fields and type(value) is not str}
-    words = every_word(method, method.hypers(**hyper))
-    parts = {"topology": "ring"} if words & {"gossip", "push"} else {}
-    if words & {"compress", "masked"}:
-        parts["compressor"] = "randk:25%" if "masked" in words else "sign" if "signsgd" in method.name else "topk:12%"
-    return hyper, parts | {name: changes[name] for name in ("compressor", "topology") if name in changes}
-
-
-TRAINABLE = [name for name, m in shipped().items() if not obstacle_to_training(m, m.hypers(**question(m)[0]))]
-
-
-def through_a_file(state):
-    file = io.BytesIO()
-    torch.save(state, file)
-    return torch.load(io.BytesIO(file.getvalue()), weights_only=True)
 
 
 def assert_agrees(method, n=4, collective="direct", **changes):

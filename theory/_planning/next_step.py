@@ -28,7 +28,8 @@ from verify_rates.theory._timeline.transports import DIRECT
 
 # Outer learning rates and momenta for neural networks.  docs/findings/outer.md has the runs from which they come.
 USUAL_OUTER = (0.7, 0.9)
-OUTER_IF_LATE = ((0.4, 0.7), (0.2, 0.9))
+OUTER_IF_LATE = ((0.3, 0.5), (0.5, 0.0))
+SHORT_ROUND = 8  # with fewer local steps, the outer momentum and Adam's together are unstable on a parabola
 PROBLEM = "network(shards=iid,batch=8)"  # IID data and minibatches, as in the training of a large model
 ROUNDS = 16  # of DiLoCo set the comparison's target; with fewer, its outer momentum hardly acts
 LEAST_STEPS = 256  # compare's own budget
@@ -76,7 +77,7 @@ def next_step(network: Network, advice: Advice, accumulate: int, *, may_overlap:
     return NextStep(
         priced.on_real_exchanges(price, "As advised, a batch"),
         _command(compared, advice, quantiser, accumulate, may_overlap),
-        _optimizer(size, hyper | {"H": H}, compressor),
+        _optimizer(size, hyper | _round_settings(H, advice.overlaps), compressor),
         " ".join(_explain_changes(priced, advice, H, accumulate, bits)),
     )
 
@@ -104,6 +105,13 @@ def _round_seconds(network: prices.Network, advice: Advice, H: int, compressor: 
     return network.replace(compressor=compressor).with_batches(H).seconds_at(_BuiltIn("diloco"), hyper)
 
 
+def _round_settings(H: int, overlaps: bool) -> dict[str, float]:
+    """DiLoCo's round, with an outer step of which ``torch_optimizer`` does not warn."""
+    with_momentum, without = OUTER_IF_LATE if overlaps else (USUAL_OUTER, (1.0, 0.0))
+    alpha, beta = without if H < SHORT_ROUND else with_momentum
+    return {"H": H, "tau": int(overlaps), "alpha": alpha, "beta": beta}
+
+
 def _busy_diloco(network: prices.Network, advice: Advice, quantiser: str | None) -> tuple[dict[str, float], str | None]:
     """The hyper-parameters with the shortest round that keeps the workers busy, and the quantiser if it helps."""
     share, compute = ALL_THE_TIME * (1 if advice.overlaps else MOSTLY), network.given["compute"]
@@ -118,8 +126,7 @@ def _busy_diloco(network: prices.Network, advice: Advice, quantiser: str | None)
         return least_length(is_busy, max(advice.batches, guess)) or advice.batches
 
     compressor = min((None, quantiser), key=least)
-    alpha, beta = OUTER_IF_LATE[0] if advice.overlaps else USUAL_OUTER
-    hyper = {"H": least(compressor), "tau": int(advice.overlaps), "alpha": alpha, "beta": beta}
+    hyper = _round_settings(least(compressor), advice.overlaps)
     return hyper | ({"compressed": 1} if compressor else {}), compressor
 
 
@@ -129,7 +136,7 @@ def _command(network: prices.Network, advice: Advice, quantiser: str | None, acc
     given = network.given
     batches = min(MOST_BATCHES, max(accumulate, math.ceil(hyper["H"] / MOST_LOCAL_STEPS)))
     H = min(MOST_LOCAL_STEPS, math.ceil(hyper["H"] / batches))
-    settings = {**hyper, "H": H, **({"compressor": compressor} if compressor else {})}
+    settings = {**hyper, **_round_settings(H, advice.overlaps), **({"compressor": compressor} if compressor else {})}
     diloco = ",".join(f"{name}={value}" for name, value in settings.items())
     co2 = f"H={math.ceil(H * whole['H'] / hyper['H'])},alpha={OUTER_IF_LATE[0][0]}"
     options = {

@@ -3,9 +3,11 @@
 Each file uses the ones after it:
 
     entry, optimizer   ``torch_optimizer``, and what a training loop expects of an optimiser
+    cautions, probes   the warnings; the short runs on a parabola behind them
     worker             walks the step's graph, and pauses at each gradient
     operations         what each operation does on one rank
     averages           what must be sent for a mean or a gossip
     collectives        sums and gathers, by direct sends or by PyTorch's collectives
     mailbox, channel   numbered exchanges with the detection of faults; the bytes between two ranks
+    connection         a gloo group that survives restarts
 """

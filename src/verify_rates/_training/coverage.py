@@ -36,6 +36,15 @@ def graphs_of(method: Method, hyper: Hyper) -> list[Graph]:
     return list(clock_of(method.program, at(hyper, 0)).graphs.values())
 
 
+def used_names(graph: Graph) -> set[str]:
+    """The hyper-parameters that enter the next state."""
+    return {name for i in graph.results for name in graph.reads[i]}
+
+
+def divides_by(graphs: list[Graph], name: str) -> bool:
+    return any(node.op == "truediv" and name in graph.reads[node.args[1]] for graph in graphs for node in graph.nodes)
+
+
 def obstacle_in(graph: Graph) -> str:
     known = GRADIENTS | EXCHANGES | DRAWS | LOCAL | OTHERS
     unknown = [node.op for node in graph.nodes if node.type is not NUMBER and node.op not in known]

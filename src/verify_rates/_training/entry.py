@@ -34,7 +34,7 @@ def torch_optimizer(
     collective: str = "direct",
     wire_dtype: torch.dtype | None = None,
     seed: int = 0,
-    timeout: float | str = 300,
+    timeout: float | str = 1800,
 ) -> optimizer.TorchOptimizer:
     """A method as a ``torch.optim.Optimizer``, with one worker on each rank of torch.distributed.
 
@@ -46,7 +46,8 @@ def torch_optimizer(
     method : a method or its name.
     parameters : a model's parameters, or groups of them with their own ``lr`` and ``weight_decay``.
     hyper : the method's hyper-parameters.  ``lr`` is its gamma.  ``weight_decay`` is its wd; if it has none, the decay
-        is added to the gradient.
+        is added to the gradient.  ``decoupled_weight_decay`` chooses as in ``torch.optim.Adam``: True gives AdamW's
+        decay, and False adds it to the gradient.
     compressor : a text such as "topk:3%", a compressor, or one for each link.
     topology : the fixed graph of a method that gossips, such as "ring".
     collective : "direct" sends each message straight to its readers.  "gloo" takes PyTorch's all-reduce and all-gather.
@@ -58,7 +59,8 @@ def torch_optimizer(
     Returns
     -------
     The optimiser.  Beside PyTorch's methods it has ``averaged()``, a context in which the model holds the workers'
-    mean; ``finish()``, which leaves that mean in the model and ends the run; and ``summary(latency, bandwidth)``.
+    mean; ``eval()`` and ``train()``, which enter and leave it; ``finish()``, which leaves that mean in the model and
+    ends the run; and ``summary(latency, bandwidth)``.  The mean needs new BatchNorm statistics, from ``update_bn``.
 
     Raises
     ------
@@ -85,7 +87,11 @@ def torch_optimizer(
         raise UsageError(f"hyper is a dict such as {{'lr': 0.1}}, not {hyper!r}.")
     method = get_method(method)
     values = dict(with_gamma(method, hyper or {}))
-    decay = 0.0
+    decay, decoupled = 0.0, None
+    if "decoupled_weight_decay" not in method.hyper._fields:
+        decoupled = values.pop("decoupled_weight_decay", None)
+    if not isinstance(decoupled, bool | None):
+        raise UsageError(f"decoupled_weight_decay is True or False, not {decoupled!r}.")
     if "weight_decay" in values and "weight_decay" not in method.hyper._fields:
         decay = _checked(method.name, "weight_decay", values.pop("weight_decay"), whole=False)
         if "wd" in method.hyper._fields and values.setdefault("wd", decay) != decay:
@@ -97,6 +103,6 @@ def torch_optimizer(
         raise UsageError("timeout must be a positive number of seconds.")
     collective = found(collective, ("direct", "gloo"), "collective")
     checked = settings.Settings(
-        method, h, decay, compressor, topology, collective, wire_dtype, whole(seed, "seed", 0), seconds
+        method, h, decay, decoupled, compressor, topology, collective, wire_dtype, whole(seed, "seed", 0), seconds
     )
     return optimizer.TorchOptimizer(parameters, checked)

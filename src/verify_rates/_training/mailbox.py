@@ -9,26 +9,30 @@ that waits for it.  Silence counts only while this rank waits, so a common pause
 
 from __future__ import annotations
 
+import atexit
 import enum
+import sys
 import threading
 import time
+import warnings
 import weakref
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
-from datetime import timedelta
 from typing import NamedTuple, cast
 
 import torch
 import torch.distributed as dist
 from torch import Tensor
 
-from verify_rates._training.channel import NOTHING, Channel, Header, disconnect
+from verify_rates._training.channel import NOTHING, Channel, Header
+from verify_rates._training.connection import connect, disconnect
 
 HEARTBEATS = 10  # within one timeout
 POLL_SECONDS = 0.1
 LONGEST_TICK = 1.0  # seconds; after a longer one this process itself was suspended, and cannot blame the others
 FAREWELL_SECONDS = 3.0  # for the news of a fault to leave
+EXIT_SECONDS = 10.0  # without any frame, after which a rank that exits without ``finish`` waits no longer
 
 
 class RankError(RuntimeError):
@@ -47,12 +51,11 @@ class Phase(enum.IntEnum):
 class Activity(enum.IntEnum):
     START = 0
     STEP = 1
-    SKIP = 2
-    AVERAGE = 3
-    FINISH = 4
+    AVERAGE = 2
+    FINISH = 3
 
 
-DOINGS = ("starts", "trains on", "has its GradScaler skip a step", "calls averaged()", "finishes")
+DOINGS = ("starts", "trains on", "calls averaged()", "finishes")
 
 
 class Label(NamedTuple):
@@ -104,14 +107,14 @@ class Mailbox:
         if self.others:
             group = self.new_group()
             self.channels = {peer: Channel(group, peer, self._deliver, self._lose) for peer in self.others}
+            atexit.register(self._at_exit)
         self._threads = [thread for channel in self.channels.values() for thread in channel.threads]
         for thread in self._threads:
             thread.start()
 
     def new_group(self) -> dist.ProcessGroup:
-        """One apart from the user's, whose collectives may then run while our messages are under way."""
         try:
-            group = dist.new_group(backend="gloo", timeout=timedelta(seconds=self.timeout))
+            group = connect(self.timeout)
         except RuntimeError as error:
             reason = "every rank must call torch_optimizer, and reach the others through GLOO_SOCKET_IFNAME"
             raise RankError(f"the ranks have not connected within {self.timeout:g} s; {reason}.") from error
@@ -143,7 +146,14 @@ class Mailbox:
 
     def collect(self, exchange: Exchange, phase: Phase = Phase.FIRST) -> dict[int, Tensor]:
         """Wait for the messages of the exchange's last phase."""
-        self.wait(lambda: exchange.reply is None and exchange.has_all(phase))
+
+        def is_complete() -> bool:
+            for source in exchange.sources:
+                if self.channels[source].has_ended and source not in exchange.messages[phase]:
+                    self.fail(f"rank {source} has left, but rank {self.rank} needs it; all ranks must call finish().")
+            return exchange.reply is None and exchange.has_all(phase)
+
+        self.wait(is_complete)
         with self._changed:
             del self._exchanges[exchange.number]
         return exchange.messages[phase]
@@ -186,7 +196,8 @@ class Mailbox:
     def _count_silence(self, seconds: float) -> None:
         self.seconds_waited += seconds
         for channel in self.channels.values():
-            channel.silence += min(seconds, LONGEST_TICK)
+            if not channel.has_ended:
+                channel.silence += min(seconds, LONGEST_TICK)
         silent = [f"rank {peer}" for peer, channel in self.channels.items() if channel.silence > self.timeout]
         if silent:
             self.fail(
@@ -217,6 +228,8 @@ class Mailbox:
             self._close_channels()
             self._changed.notify_all()
 
+    # --- the end ---
+
     def _close_channels(self) -> None:
         with self._changed:
             if not self.is_closed:
@@ -226,17 +239,51 @@ class Mailbox:
 
     def close(self) -> None:
         """End all threads, since one that wakes while Python exits would crash the process."""
+        atexit.unregister(self._at_exit)
         self._close_channels()
-        self._join(FAREWELL_SECONDS if self.fault else self.timeout)
+        if not self.fault:
+            self._linger(lambda: not any(thread.is_alive() for thread in self._threads))
+        self._join()
         for group in self._groups:
             disconnect(group)
-        self._join(FAREWELL_SECONDS)
+        self._join()
         self._groups.clear()
+        self._exchanges.clear()
 
-    def _join(self, seconds: float) -> None:
-        deadline = time.monotonic() + seconds
+    def _join(self) -> None:
+        deadline = time.monotonic() + FAREWELL_SECONDS
         for thread in self._threads:
             thread.join(max(0.0, deadline - time.monotonic()))
+
+    def _linger(self, is_done: Callable[[], bool]) -> None:
+        """Wait for as long as frames keep coming or leaving."""
+        began = time.monotonic()
+        while not is_done():
+            if time.monotonic() - max(began, *(c.last_frame for c in self.channels.values())) > self.timeout:
+                return
+            time.sleep(POLL_SECONDS / 10)
+
+    def _leave(self) -> None:
+        """End without ``finish``.  This rank may have failed while the others wait elsewhere, so it waits little."""
+        self.timeout = min(self.timeout, EXIT_SECONDS)
+        self.label = self.label._replace(activity=Activity.FINISH)
+        farewell = self.begin([(peer, NOTHING) for peer in self.others], self.others)
+        self._linger(lambda: self.is_closed or farewell.has_all(Phase.FIRST))
+        self.close()
+        if self.fault:
+            warnings.warn(self.fault, stacklevel=1)
+
+    def _at_exit(self) -> None:
+        if hasattr(sys, "last_value"):
+            self.fail(f"rank {self.rank} has stopped with {sys.last_value!r}.")
+            self.close()
+        else:
+            self._leave()
+
+    def abandon(self) -> None:
+        """Leave in a new thread, since the garbage collector may call this in one that holds our locks."""
+        if self._groups and threading.main_thread().is_alive():
+            threading.Thread(target=self._leave, daemon=False).start()
 
 
 def _disagreement(labels: dict[int, Label]) -> str:
@@ -245,14 +292,13 @@ def _disagreement(labels: dict[int, Label]) -> str:
     activities = {first.activity, second.activity}
     if len(activities) == 1 and first.calls == second.calls:
         if first.activity == Activity.START:
-            return f"rank {i} and rank {j} have loaded checkpoints of different runs."
+            return f"rank {i} and rank {j} have loaded checkpoints of different runs, or of two attempts of one."
         return (
             f"rank {i} and rank {j} have used different learning rates or other hyper-parameters within their first "
-            f"{first.calls + 1} steps; a scheduler must see the same numbers on all ranks."
+            f"{first.calls + 1} steps, or have changed shared weights in different ways; a scheduler or a clamp must "
+            "do the same on all ranks."
         )
-    if Activity.SKIP in activities:
-        advice = "a step can only be skipped by all ranks, so use bfloat16 or a lower scale"
-    elif Activity.START in activities:
+    if Activity.START in activities:
         advice = "all ranks must load their checkpoints of the same step"
     else:
         advice = "all ranks must take the same number of steps, and make the same calls"

@@ -1,0 +1,169 @@
+"""Under each framework, a tiny Llama trains as in the plain loop, resumes exactly, and takes its local steps alone."""
+
+import os
+import runpy
+from pathlib import Path
+
+import pytest
+import torch
+import torch.distributed as dist
+from ranks import on_ranks, weights
+from torch.utils.data import DataLoader
+
+import verify_rates as vr
+
+pytestmark = pytest.mark.slow
+
+EXAMPLES = Path(__file__).parents[2] / "examples"
+STEPS, SAVED, BATCH = 14, 7, 2  # the checkpoint ends an epoch, and lies inside a round
+TOKENS = torch.randint(64, (2 * SAVED * BATCH, 9), generator=torch.Generator().manual_seed(0))
+DATA = [{"input_ids": row, "labels": row} for row in TOKENS]
+
+
+class Run:
+    """A new model, and what is seen of its training."""
+
+    def __init__(self):
+        import transformers
+
+        torch.manual_seed(0)
+        sizes = {"hidden_size": 16, "intermediate_size": 16, "num_hidden_layers": 1, "num_attention_heads": 2}
+        self.model = transformers.LlamaForCausalLM(transformers.LlamaConfig(vocab_size=64, use_cache=False, **sizes))
+        self.batches, self.collectives, self.evaluated = [], [], {}
+        self.model.register_forward_pre_hook(self.record, with_kwargs=True)
+
+    def record(self, model, _, batch):
+        if model.training:
+            self.batches.append(batch["input_ids"])
+            self.collectives.append(dist.group.WORLD._get_sequence_number_for_group())
+        else:
+            self.evaluated[len(self.batches)] = weights(model)
+
+    def optimisers(self):
+        opt = vr.torch_optimizer("diloco", self.model.parameters(), {"lr": 0.01, "H": 4, "weight_decay": 0.1})
+        return opt, torch.optim.lr_scheduler.LambdaLR(opt, lambda t: t / (1 + t))
+
+
+def plain_loop(batches):
+    run = Run()
+    opt, scheduler = run.optimisers()
+    for step, tokens in enumerate(batches, 1):
+        opt.zero_grad()
+        run.model(input_ids=tokens, labels=tokens).loss.backward()
+        torch.nn.utils.clip_grad_norm_(run.model.parameters(), 1.0)
+        opt.step()
+        scheduler.step()
+        if step == SAVED:
+            with opt.averaged():
+                middle = weights(run.model)
+    opt.finish()
+    return middle, weights(run.model)
+
+
+def with_trainer(example, run, folder, resumes):
+    """Each rank is a host with its own disk."""
+    import transformers
+    from safetensors.torch import load_file
+
+    own = folder / str(dist.get_rank())
+    args = transformers.TrainingArguments(
+        str(own),
+        use_cpu=True,
+        ddp_backend="gloo",
+        max_steps=STEPS,
+        per_device_train_batch_size=BATCH,
+        save_steps=SAVED,
+        save_on_each_node=True,
+        eval_strategy="steps",
+        eval_steps=SAVED,
+        disable_tqdm=True,
+    )
+    trainer = example["Trainer"](
+        run.model, args, train_dataset=DATA, eval_dataset=DATA[:4], optimizers=run.optimisers()
+    )
+    if resumes:
+        (own / f"checkpoint-{STEPS}" / "complete").unlink()  # as if it was killed while saving
+    trainer.train(resume_from_checkpoint=trainer.last_checkpoint())
+    return load_file(folder / f"0/checkpoint-{SAVED}/model.safetensors")
+
+
+def with_accelerate(example, run, folder, resumes):
+    from safetensors.torch import load_file
+
+    accelerator = example["Accelerator"](cpu=True, step_scheduler_with_optimizer=False)
+    model, opt, scheduler, loader = accelerator.prepare(run.model, *run.optimisers(), DataLoader(DATA, BATCH))
+    if resumes:
+        accelerator.load_state(folder)
+    for epoch in range(resumes, 2):
+        for batch in loader:
+            opt.zero_grad()
+            accelerator.backward(model(**batch).loss)
+            accelerator.clip_grad_norm_(model.parameters(), 1.0)
+            opt.step()
+            scheduler.step()
+        if epoch == 0:
+            opt.eval()
+            run.evaluated[SAVED] = weights(model)
+            opt.train()
+            accelerator.save_state(folder)
+    opt.optimizer.finish()
+    return load_file(folder / "model.safetensors")
+
+
+def with_lightning(example, run, folder, resumes):
+    import lightning
+
+    class Module(lightning.LightningModule):
+        def training_step(self, batch):
+            return self.net(**batch).loss
+
+        def validation_step(self, batch):
+            self.net(**batch)
+
+        def configure_optimizers(self):
+            opt, scheduler = run.optimisers()
+            return [opt], [{"scheduler": scheduler, "interval": "step"}]
+
+    module, path = Module(), folder / f"step={SAVED}.ckpt"
+    module.net = run.model
+    trainer = lightning.Trainer(
+        accelerator="cpu",
+        num_nodes=2,
+        strategy=example["Strategy"](),
+        max_epochs=2,
+        gradient_clip_val=1.0,
+        logger=False,
+        enable_progress_bar=False,
+        callbacks=[lightning.pytorch.callbacks.ModelCheckpoint(folder, "{step}", save_top_k=-1)],
+    )
+    trainer.fit(module, DataLoader(DATA, BATCH), DataLoader(DATA[:4], BATCH), ckpt_path=path if resumes else None)
+    trainer.save_checkpoint(folder / "after_finish.ckpt")
+    return {name.removeprefix("net."): tensor for name, tensor in torch.load(path)["state_dict"].items()}
+
+
+def faults_of(framework, folder):
+    example = runpy.run_path(EXAMPLES / f"{framework.__name__}.py")
+    straight, resumed, saved = Run(), Run(), Run()
+    saved.model.load_state_dict(framework(example, straight, folder, resumes=False))
+    framework(example, resumed, folder, resumes=True)
+    middle, end = plain_loop(straight.batches)
+    checks = {
+        "the last model": weights(straight.model).equal(end),
+        "the saved model": weights(saved.model).equal(middle),
+        "the evaluated model": straight.evaluated[SAVED].equal(middle),
+        "resuming": len(resumed.batches) == STEPS - SAVED and weights(resumed.model).equal(end),
+        "collectives": straight.collectives[1] == straight.collectives[SAVED - 1] < straight.collectives[-1],
+    }
+    return [f"{framework.__name__}: {name}" for name, holds in checks.items() if not holds]
+
+
+def test_the_three_adapters(tmp_path):
+    """They share one launch, since importing the frameworks takes most of the time."""
+
+    def job(rank):
+        os.environ.update(RANK=str(rank), GROUP_RANK=str(rank), WORLD_SIZE="2", LOCAL_RANK="0", LOCAL_WORLD_SIZE="1")
+        os.environ.update(MASTER_ADDR="127.0.0.1", MASTER_PORT="0", OMP_NUM_THREADS="1", HF_HUB_OFFLINE="1")
+        frameworks = with_trainer, with_accelerate, with_lightning
+        return [fault for framework in frameworks for fault in faults_of(framework, tmp_path / framework.__name__)]
+
+    assert on_ranks(2, job) == [[], []]
