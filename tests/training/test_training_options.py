@@ -82,7 +82,7 @@ def test_no_option_is_ignored_or_explodes_unannounced(name):
             if largest > 3 * usual and not told:
                 yield f"{scheduler} explodes to {largest:.3g}"
 
-    needs_two = name in CORRECT_DRIFT.split()
+    needs_two = name in CORRECT_DRIFT.split() or name.startswith("resource_")
     assert not any(on_ranks(2, lambda rank: list(faults(rank))) if needs_two else [list(faults(0))])
 
 
