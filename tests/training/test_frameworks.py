@@ -69,7 +69,6 @@ def with_trainer(example, run, folder, resumes):
     args = transformers.TrainingArguments(
         str(own),
         use_cpu=True,
-        ddp_backend="gloo",
         max_steps=STEPS,
         per_device_train_batch_size=BATCH,
         save_steps=SAVED,

@@ -1,6 +1,7 @@
 """The files and variables that the guides leave to their reader.  All are small, and nothing is downloaded."""
 
 import re
+import runpy
 import shutil
 from pathlib import Path
 
@@ -39,6 +40,8 @@ def variables_for(program):
         variables |= _of_training()
     if "transformers" in program or "language_model" in program:
         variables |= _of_language(program)
+    if "Trainer(" in program:
+        variables["Trainer"] = runpy.run_path(ROOT / "examples" / "with_trainer.py")["Trainer"]
     return variables
 
 

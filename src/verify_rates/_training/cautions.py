@@ -30,7 +30,7 @@ class Cautions:
     def _warn(self, topic: str, text: str) -> None:
         if topic not in self._done:
             self._done.add(topic)
-            warnings.warn(text, stacklevel=2)
+            warnings.warn(text, stacklevel=1)
 
     def check_outer_step(self) -> None:
         if (stable := stable_outer_step(self.method, self.settings.hyper)) is not None:
