@@ -24,7 +24,7 @@ Times are CPU seconds on one thread. The two tools take turns in one process, an
 {table}
 
 It bisects on the solver's report of feasibility, so its factor can lie on either side of our verified interval.
-For rates of order 1/N it does not give the constant."""
+For rates of order 1/N it is faster, but it does not give the constant."""
 
 
 def timed(work: Callable[[], Any]) -> tuple[Any, float]:

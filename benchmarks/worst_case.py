@@ -12,6 +12,11 @@ import math
 import time
 import warnings
 from collections.abc import Callable
+from functools import partial
+
+ENOUGH = 20  # CPU seconds of one case, after which no further turn begins
+
+Ends = tuple[float, float]
 
 
 def ours(N: int) -> tuple[float, float]:
@@ -43,14 +48,16 @@ def pepit(N: int) -> tuple[float, float]:
     return value, value
 
 
-def best_time(run: Callable[[int], tuple[float, float]], N: int, repeats: int) -> tuple[float, tuple[float, float]]:
-    """The shortest CPU time of several runs, and the last answer."""
-    times = []
-    for _ in range(repeats):
-        began = time.process_time()
-        answer = run(N)
-        times.append(time.process_time() - began)
-    return min(times), answer
+def in_turns(runs: list[Callable[[], Ends]], repeats: int) -> list[tuple[float, Ends]]:
+    """The shortest CPU time of each run, with its answer.  They take turns, so that all meet the same load."""
+    timings: list[list[tuple[float, Ends]]] = [[] for _ in runs]
+    until = time.process_time() + ENOUGH
+    while len(timings[0]) < repeats and time.process_time() < until:
+        for run, own in zip(runs, timings, strict=True):
+            began = time.process_time()
+            answer = run()
+            own.append((time.process_time() - began, answer))
+    return [min(own) for own in timings]
 
 
 def measure(steps: list[int], repeats: int) -> list[dict[str, float]]:
@@ -59,8 +66,7 @@ def measure(steps: list[int], repeats: int) -> list[dict[str, float]]:
     rows = []
     for N in steps:
         truth = 1 / (4 * N + 2)
-        mine, (low, high) = best_time(ours, N, repeats)
-        theirs, (value, _) = best_time(pepit, N, repeats)
+        (mine, (low, high)), (theirs, (value, _)) = in_turns([partial(ours, N), partial(pepit, N)], repeats)
         errors = {"lower": low / truth - 1, "upper": high / truth - 1, "pepit": value / truth - 1}
         rows.append({"N": N, "seconds": mine, "pepit_seconds": theirs, "ratio": theirs / mine, **errors})
     return rows
@@ -121,8 +127,9 @@ def measure_feedback(repeats: int) -> dict[str, float]:
     """Ten workers against PEPit with ten declared functions, and 2 workers against a million."""
     truth = feedback_truth()
     our_feedback(2)
-    mine, (low, high) = best_time(our_feedback, EF_WORKERS, repeats)
-    theirs, (value, _) = best_time(pepit_feedback, EF_WORKERS, repeats)
+    sides = [partial(our_feedback, EF_WORKERS), partial(pepit_feedback, EF_WORKERS)]
+    (mine, (low, high)), (theirs, (value, _)) = in_turns(sides, repeats)
+    (few, _), (many, _) = in_turns([partial(our_feedback, n) for n in (2, 10**6)], repeats)
     row = {
         "truth": truth,
         "lower": low,
@@ -131,7 +138,7 @@ def measure_feedback(repeats: int) -> dict[str, float]:
         "seconds": mine,
         "pepit_seconds": theirs,
     }
-    return row | {f"seconds_{n}": best_time(our_feedback, n, 5 * repeats)[0] for n in (2, 10**6)}
+    return row | {"seconds_2": few, "seconds_1000000": many}
 
 
 def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]:
@@ -147,7 +154,7 @@ def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]
         f"{origin(__file__)} It used {versions}.",
         "The method is gradient descent with the step 1/L on smooth convex functions. "
         "The last three columns are relative errors against the true gap `L/(4 N + 2)`.",
-        "Both sides run in one process at their default accuracy, and the shortest CPU time of several calls counts.",
+        "Both sides take turns at their default accuracy, and the shortest CPU time of several calls counts.",
         "",
         "| N | ours, s | PEPit, s | ratio | lower | upper | PEPit |",
         "| --- | --- | --- | --- | --- | --- | --- |",
@@ -179,7 +186,7 @@ def lines(rows: list[dict[str, float]], feedback: dict[str, float]) -> list[str]
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--steps", type=int, nargs="+", default=[5, 10, 20, 40])
-    parser.add_argument("--repeats", type=int, default=5)
+    parser.add_argument("--repeats", type=int, default=15)
     parser.add_argument("--docs", action="store_true", help="write the tables to docs/findings/benchmarks.md")
     options = parser.parse_args()
     rows, feedback = measure(options.steps, options.repeats), measure_feedback(options.repeats)
