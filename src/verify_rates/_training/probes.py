@@ -16,7 +16,6 @@ from typing import cast
 import numpy as np
 
 from verify_rates._training.coverage import graphs_of, used_names
-from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.device import DeviceWorld
 from verify_rates.solvers._engine.plan import generators
 from verify_rates.solvers._tracing.graph import Hyper
@@ -71,7 +70,13 @@ def _swings(method: Method, h: Hyper, curvature: float, start: float) -> bool:
 
 def stable_outer_step(method: Method, hyper: Hyper) -> dict[str, float] | None:
     """Return None unless the outer step is unstable.  Else return stable settings, or {} if none were found."""
-    h = at(hyper, 0)
+    try:
+        return _search_outer_step(method, at(hyper, 0))
+    except Exception:  # a user's step may need more than one weight, or its own H; that must not stop the training
+        return None
+
+
+def _search_outer_step(method: Method, h: Hyper) -> dict[str, float] | None:
     rate = "lr" if "lr" in h._fields else "gamma"
     if rate not in h._fields or not (long := _with_round(method, h, LONGEST_ROUND)):
         return None
@@ -80,6 +85,8 @@ def stable_outer_step(method: Method, hyper: Hyper) -> dict[str, float] | None:
     outer = [name for name in h._fields if 0 < sum(name in names for names in uses) < len(uses)]
     positive = {rate: getattr(h, rate) or PROBE_RATE}
     h = min(h, long, key=method.rounds)._replace(**positive)
+    if method.rounds(h) > LONGEST_ROUND:  # several periods make up this round, and it would take too long
+        return None
     curvature = 1 / (STEPS_TO_SOLVE * positive[rate])
 
     milder = []
@@ -87,20 +94,21 @@ def stable_outer_step(method: Method, hyper: Hyper) -> dict[str, float] | None:
         milder += [{"alpha": alpha, "beta": beta} for alpha, beta in MILD_OUTER_STEPS]
     floats = [name for name in outer if type(getattr(h, name)) is float]
     milder += [{name: float(f"{factor * getattr(h, name):.2g}")} for name in floats for factor in MILD_FACTORS]
-    try:
-        # Adam moves by its learning rate whatever the gradient is, so the start must be within its reach.
-        start = STEPS_TO_SOLVE * abs(1 - next(_run(method, long._replace(**positive), curvature, start=1.0))) or 1.0
-        if not _swings(method, h, curvature, start):
-            return None
-        return next((new for new in milder if not _swings(method, h._replace(**new), curvature, start)), {})
-    except (UsageError, Unsupported, ArithmeticError, ValueError, IndexError):  # it needs more workers or weights
+
+    # Adam moves by its learning rate whatever the gradient is, so the start must be within its reach.
+    start = STEPS_TO_SOLVE * abs(1 - next(_run(method, long._replace(**positive), curvature, start=1.0))) or 1.0
+    if not _swings(method, h, curvature, start):
         return None
+    return next((new for new in milder if not _swings(method, h._replace(**new), curvature, start)), {})
 
 
 def keeps_shift(method: Method, hyper: Hyper) -> bool:
-    """Whether a shift of x stays as it is, or counts as local progress.  The heavy ball would take it for speed."""
+    """Whether a shift of x stays, or counts as local progress.  A step with x - x_old takes it for speed."""
     has_outer_model = any(method.kinds[name] is Kind.SHARED for name in method.start)
     if method.kinds["x"] is Kind.PER_WORKER and has_outer_model:
         return True
     run = _run(method, at(hyper, 0), curvature=0.0, start=0.0, shift=1.0)
-    return all(math.isclose(x, 1.0) for x in islice(run, 1, LONGEST_ROUND))
+    try:
+        return all(math.isclose(x, 1.0) for x in islice(run, 1, LONGEST_ROUND))
+    except Exception:  # as above
+        return False
