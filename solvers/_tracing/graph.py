@@ -65,8 +65,8 @@ class Graph:
     flaw: str = ""  # why the nodes are not all that the function does
     reports: bool = False  # the function also prints or keeps a log, so a run has to call it
     lines: Mapping[int, str] = field(default_factory=dict, compare=False)  # of words, vectors and decisions
-    tests: int = field(default=0, compare=False)  # that the call made; one that it repeats has only one node
     notes: dict[object, Any] = field(default_factory=dict, compare=False)  # what readers have worked out from the nodes
+    tests: int = field(default=0, compare=False)  # that the call made; one that it repeats has only one node
 
     @cached_property
     def decisions(self) -> tuple[int, ...]:
