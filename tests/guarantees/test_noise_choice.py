@@ -61,8 +61,19 @@ def test_the_bound_on_ridge_is_below_that_of_the_textbook():
     run = vr.simulate("gd", problem, {"gamma": gamma}, steps=40, measures="distance", engine="numpy")
     answer, constants = vr.guarantee(run), problem.constants
     assert (answer.expected <= answer.bound).all()
-    assert answer.rate.factor <= 1 - gamma * constants.mu_min
-    assert answer.rate.floor <= 2 * gamma * constants.sigma2_star / (constants.mu_min * problem.n)
+    assert answer.rate.factor <= 1 - gamma * constants.mu
+    assert answer.rate.floor <= 2 * gamma * constants.sigma2_star / (constants.mu * problem.n)
+
+
+@pytest.mark.parametrize(("method", "hyper", "workers"), [("gd", {}, 1), ("local_sgd", {"H": 2}, 2)])
+def test_unequal_workers_count_as_one_only_if_the_step_sees_just_their_mean(method, hyper, workers):
+    generator = np.random.default_rng(1)
+    clients = [(generator.normal(size=(20, 2)) * scale, generator.normal(size=20)) for scale in ([2, 0.1], [0.1, 1])]
+    problem = vr.get_problem("ridge", data=clients, lam=0.02, batch=2)
+    run = vr.simulate(method, problem, {"gamma": 0.005, **hyper}, steps=600, measures="distance", engine="numpy")
+    answer = vr.guarantee(run)
+    assert answer.rate.statement["n"] == workers and (answer.expected <= answer.bound).all()
+    assert (answer.rate.factor <= 1 - 0.005 * problem.constants.mu) == (workers == 1)
 
 
 def test_the_lasso_with_minibatches_has_a_bound():

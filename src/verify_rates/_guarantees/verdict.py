@@ -30,7 +30,7 @@ def judge(steps: np.ndarray, runs: np.ndarray, bound: np.ndarray, rounding: np.n
     ratios = mean[is_tested] / np.maximum(bound + rounding, np.finfo(float).tiny)[is_tested]
     worst = ratios.max()
     if worst <= 1:
-        caveat = ", which never falls below the initial error" if bound.min() > mean[0] else ""
+        caveat = ", but in these steps that stays above the initial error" if bound.min() > mean[0] else ""
         return Verdict(f"{subject} stays under the proved bound{caveat}.", is_under=True)
 
     excess = f"{100 * (worst - 1):.2g} % above" if worst < 1.5 else f"{worst:.3g} times"

@@ -34,13 +34,18 @@ class DrawnRun:
     known: dict[str, Line2D] = field(default_factory=dict)
     floor: Line2D | None = None
     remark: str = ""
+    marks: dict[str, Line2D] = field(default_factory=dict)  # a claim and worst cases, which keep their style
     _as_drawn: dict[Artist, tuple[object, str]] = field(default_factory=dict)
     _own_name: str = ""
     _is_reduced: bool = False
 
     @property
     def artists(self) -> list[Artist]:
-        return [one for one in (*self.known.values(), self.floor, self.curve, self.band) if one is not None]
+        return [
+            one
+            for one in (*self.known.values(), self.floor, *self.marks.values(), self.curve, self.band)
+            if one is not None
+        ]
 
     def remember(self) -> None:
         """Note its present look, so that a user's changes can be told from it."""
@@ -125,6 +130,9 @@ def name_by_differences(axes: Axes) -> None:
         used.append(_colour_of(run.curve))
     if len({run.settings["quantity"] for run in runs}) > 1:
         axes.set_ylabel("value of each measure")
-    kinds = dict.fromkeys(kind for run in runs for kind, line in run.known.items() if line.get_label() == HIDDEN)
-    shared = [Line2D([], [], color=figures.GREY, linestyle=STYLES[kind], label=kind) for kind in kinds]
+    kinds = {kind: line for run in runs for kind, line in (run.known | run.marks).items() if line.get_label() == HIDDEN}
+    shared = [
+        Line2D([], [], color=figures.GREY, linestyle=line.get_linestyle(), marker=line.get_marker(), label=kind)
+        for kind, line in kinds.items()
+    ]
     axes.legend(handles=[*axes.get_legend_handles_labels()[0], *shared])

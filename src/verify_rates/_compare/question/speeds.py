@@ -39,6 +39,9 @@ class Speeds(NamedTuple):
             if self.workers not in (None, n):
                 raise UsageError(f"compute holds {self.workers} times for {n} workers; give one, or one for each.")
 
+    def describe_links(self) -> str:
+        return f"links with {min(self.bandwidths):g} to {max(self.bandwidths):g} times the bandwidth"
+
     def describe(self, work: str) -> str:
         """Return a clause such as "10 ms a batch".  ``work`` is "batch" or "gradient"."""
         if not isinstance(self.mean, list):

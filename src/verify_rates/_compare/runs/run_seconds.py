@@ -70,6 +70,7 @@ class RunClock:
             self._speeds = read_speeds(compute, factors, is_sampled=bool(self._given["sampled"]))
             self._speeds.require_workers([self._given["n"]])
         self._is_simulated = is_simulated(self._method, self._hyper, self._given | {"compute": self._speeds.mean})
+        self.is_asynchronous = is_simulated(self._method, self._hyper, {"sampled": self._given["sampled"]})
         if self._is_simulated and (self._recording or factors is not None):
             raise UsageError("asynchronous workers and a fair link are timed without a trace or a relative bandwidth.")
         if self._recording:
@@ -117,13 +118,16 @@ class RunClock:
         return timeline(self._method, self._hyper, **{**self._given, **changed}).seconds_per_step
 
     @cached_property
+    def _warm_up(self) -> int:
+        return warm_up_of(self._method, at(self._method.hypers(**self._hyper), 0)).steps
+
+    @cached_property
     def parts(self) -> dict[str, float]:
         """The seconds of a step without a network, what the latency adds to them, and what the bandwidth adds then.
 
         So a latency that a delay hides counts as 0.  The step is a late one, after any warm-up.
         """
-        warm_up = warm_up_of(self._method, at(self._method.hypers(**self._hyper), 0)).steps
-        ends = np.array([warm_up, warm_up + 1])
+        ends = self._warm_up + np.arange(2)
         links: list[dict[str, float]] = [{"latency": 0, "bandwidth": INSTANT}, {"bandwidth": INSTANT}, {}]
         paces = [np.diff(self._on_constant_link(ends, **link))[0] for link in links]
         added = [float(time) if time > ROUNDING * paces[-1] else 0.0 for time in np.diff([0, *paces])]
@@ -151,13 +155,24 @@ class RunClock:
             asked.get("collective"), asked.get("encode", 0), bool(self._setup.compressor)
         )
         parts += ["gossip" if self._setup.topology and "collective" not in asked else averages, *coding]
+        if self._speeds.bandwidths:
+            parts.append(self._speeds.describe_links())
+        if asked.get("link", "fifo") != "fifo":
+            parts.append(f"a {asked['link']} link")
         if self._recording:
             parts.append(self._recording.in_words)
         yield f"Seconds are modelled: {', '.join(parts)}."
         if not (isinstance(self._setup.compressor, Identity | None) or self._is_simulated):
             lost = question.asked(self._method, self._hyper, **self._network.given).lost_compression()
             yield from [f"Warning: {lost}"] if lost else []
-        if self._speeds.random or self._is_simulated:
+        if self._warm_up:
+            yield f"The time of a step is that after the warm-up of {counted(self._warm_up, 'step')}."
+        if self.is_asynchronous:
+            yield (
+                "Warning: these runs and bounds draw the workers uniformly, but the clock takes the first to finish. "
+                "So no seconds are proved, and `compare` gives truer simulated ones."
+            )
+        elif self._speeds.random or self._is_simulated:
             yield "Steps differ in length here, so all seconds are steps times their simulated mean."
         if self._recording:
             yield f"Times are means over {STARTS} starts in the trace, but a step's parts are for its mean bandwidth."

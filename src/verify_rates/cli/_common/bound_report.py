@@ -4,20 +4,25 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from typing import NamedTuple
+from dataclasses import dataclass
+from functools import cached_property
 
 from verify_rates._compare.number_formats import format_number, format_percent
 from verify_rates._compare.runs.run_seconds import RunClock
 from verify_rates._guarantees.curves import Guarantee
+from verify_rates._runs import repeated
 from verify_rates._support.screen import Table, in_columns, paragraphs
 from verify_rates.solvers._engine.history import accurate_from
+from verify_rates.solvers._engine.preparation import MAX_RECORDS
 from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
+COARSE = 0.05  # a simulated time is too long by at most this share
 ERRORS = {"distance": "squared distance", "function_gap": "function gap", "grad_norm": "squared gradient"}
 
 
-class CheckedRun(NamedTuple):
+@dataclass(frozen=True)
+class CheckedRun:
     """Runs with their bound.  The target is this ``share`` of the initial error."""
 
     answer: Guarantee
@@ -32,16 +37,35 @@ class CheckedRun(NamedTuple):
     def target(self) -> float:
         return self.share * float(self.answer.history.values[self.measure][:, 0].mean())
 
-    @property
+    @cached_property
     def steps(self) -> dict[str, float]:
         """The steps from which the runs' mean and the bound stay at the target; inf if they do not."""
-        answer, history = self.answer, self.answer.history
-        steps, runs = (answer.steps, answer.runs) if answer.measure else (history.steps, history.values[self.measure])
-        record = accurate_from(runs.mean(axis=0), self.target)
+        answer = self.answer
         proved = math.inf
         if answer.rate and self.target > 0:
             proved = answer.rate.rounds_to(self.target, answer.start) * answer.rate.steps_per_round
-        return {"simulated": int(steps[record]) if record < len(steps) else math.inf, "proved": proved}
+        return {"simulated": self._count_simulated_steps(), "proved": proved}
+
+    def _count_simulated_steps(self) -> float:
+        """Where the records lie too far apart, the first part of the runs is repeated with denser ones."""
+        answer, history = self.answer, self.answer.history
+        steps, runs = (answer.steps, answer.runs) if answer.measure else (history.steps, history.values[self.measure])
+        setup, period = history.setup, answer.rate.steps_per_round if answer.rate else 1
+        # A running mean has dense records at the start, and a user's own measure is not known by its name.
+        can_repeat = setup and self.measure in setup.standard and not answer.running_mean
+        while (record := accurate_from(runs.mean(axis=0), self.target)) < len(steps):
+            reached = int(steps[record])
+            if not (setup and can_repeat and record) or reached - steps[record - 1] <= max(period, COARSE * reached):
+                return reached
+            every = period * math.ceil(reached / period / MAX_RECORDS)
+            denser = repeated(setup, steps=reached, measure=self.measure, every=every)
+            steps, runs = denser.steps, denser.values[self.measure]
+        return math.inf
+
+    def seconds(self, kind: str) -> float | None:
+        if self.clock is None or (kind == "proved" and self.clock.is_asynchronous):
+            return None
+        return self.clock.seconds_after(self.steps[kind])
 
     @property
     def goal(self) -> str:
@@ -55,7 +79,8 @@ class CheckedRun(NamedTuple):
         if math.isinf(steps):
             return f"over {self.answer.history.steps[-1]:,} steps" if kind == "simulated" else "no time"
         counted = f"{steps:,} {'step' if steps == 1 else 'steps'}"
-        return f"{format_number(self.clock.seconds_after(steps))} s ({counted})" if self.clock else counted
+        seconds = self.seconds(kind)
+        return counted if seconds is None else f"{format_number(seconds)} s ({counted})"
 
     @property
     def times(self) -> str:
@@ -69,7 +94,7 @@ class CheckedRun(NamedTuple):
     def to_dict(self) -> dict[str, object]:
         data = {"verdict": self.answer._verdict.sentence, "target": self.target, "steps_to_target": self.steps}
         if self.clock:
-            data["seconds_to_target"] = {kind: self.clock.seconds_after(steps) for kind, steps in self.steps.items()}
+            data["seconds_to_target"] = {kind: self.seconds(kind) for kind in self.steps}
         return data
 
 
