@@ -2,7 +2,6 @@
 
 import re
 import runpy
-import runpy
 import shutil
 from pathlib import Path
 
@@ -43,8 +42,6 @@ def variables_for(program):
         variables |= _of_language(program)
     if "Trainer(" in program:
         variables["Trainer"] = runpy.run_path(ROOT / "examples" / "with_trainer.py")["Trainer"]
-    if "Trainer(" in program:
-        variables["Trainer"] = runpy.run_path("examples/with_trainer.py")["Trainer"]
     return variables
 
 
