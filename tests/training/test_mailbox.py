@@ -1,5 +1,6 @@
 """Faults on real processes: every rank gets an error that names the cause, and none hangs."""
 
+import gc
 import math
 import os
 import signal
@@ -244,6 +245,7 @@ def test_a_dropped_optimiser_frees_its_state_and_sockets(collective):
         opt = delayed_top_k(model, collective=collective)
         train(model, opt, [rank], range(3))
         worker = weakref.ref(opt._worker)
+        gc.disable()
         del opt
         assert worker() is None
         wait_until(lambda: len(os.listdir("/dev/fd")) == before)
