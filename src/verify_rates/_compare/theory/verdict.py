@@ -49,8 +49,6 @@ class Verdict(NamedTuple):
 
 def find_verdict(bounded: BoundedMethod, worst_case: WorstCase) -> Verdict:
     """Return the verdict on the method's bound for all parameters, or else on its rate."""
-    if bounded.formula is None and bounded.experiment.plan.any_delays:
-        return Verdict(Outcome.UNTESTED, "a test would need a second proof for any delays, which takes minutes", {})
     if bounded.formula is None:
         return _verdict_by_samples(bounded, worst_case, "")
     verdict = verdict_by_search(bounded)
