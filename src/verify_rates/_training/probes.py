@@ -46,7 +46,7 @@ def _run(method: Method, h: Hyper, curvature: float, start: float, shift: float 
             state = world.step(method, state, h)
             x = float(state.x.sum() / state.x.size)
         if world.t == 0:
-            state = state._replace(x=state.x + shift)
+            state = method.state(**dict(zip(shapes, state, strict=True)) | {"x": state.x + shift})
         yield x
 
 

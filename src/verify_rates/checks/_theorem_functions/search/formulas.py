@@ -171,4 +171,4 @@ def _describe_growth(evaluate: Callable[[float], _FormulaLet]) -> Growth:
             members.append(evaluate(k * stride))
     members = [let for let in members if let.ratio.low > 0] or [near]
     values: list[dict[str, object]] = [{one: float(value) for one, value in let.values.items()} for let in members]
-    return Growth(values, [float(min(let.ratio.low, 1e100)) for let in members], is_exact=True, law=law)
+    return Growth(values, [float(min(let.ratio.low, arb(1e100))) for let in members], is_exact=True, law=law)
