@@ -23,6 +23,7 @@ import importlib
 import pkgutil
 import time
 from collections.abc import Callable, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -204,7 +205,9 @@ def _zero(expr: Any, reduce: tuple[Any, Any] | None) -> None:
         symbol, square = reduce
         numerator = sp.expand(sp.numer(sp.together(sp.rem(numerator, symbol**2 - square, symbol))))
     if numerator != 0:
-        raise ProofError(f"what is left is {_short(sp.factor(numerator))}, not 0")
+        with suppress(TypeError):  # SymPy factors at random points, and fails at a few; only the message needs it
+            numerator = sp.factor(numerator)
+        raise ProofError(f"what is left is {_short(numerator)}, not 0")
 
 
 def _nonnegative(expr: Any, region: Mapping[Any, Any]) -> None:

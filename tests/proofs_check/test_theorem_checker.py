@@ -187,7 +187,13 @@ def assuming(name, text):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", ASSUMPTIONS)
+def test_no_theorem_assumes_expected_smoothness():
+    with pytest.raises(Refused, match="expected_smoothness is a number"):
+        unproved(assuming("expected_smoothness", "L"))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", [name for name in ASSUMPTIONS if name != "expected_smoothness"])
 def test_every_assumption_is_said_and_has_its_range_and_its_unit(name):
     row = ASSUMPTIONS[name]
     text = name if row.is_error else f"L^{row.unit}" if row.unit else "1"

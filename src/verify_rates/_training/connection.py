@@ -33,6 +33,8 @@ def _agree_on_prefix(store: dist.Store, rank: int, n: int, timeout: float) -> st
         store.wait([token], timedelta(seconds=timeout))
         prefix = store.get(token).decode()
         store.add(f"{prefix}/joined", 1)
+        # Until rank 0 has stopped answering, it would give this rank's next request the same token.
+        store.wait([f"{prefix}/agreed"], timedelta(seconds=timeout))
         return prefix
     deadline = time.monotonic() + timeout
     while store.add(f"{token}/joined", 0) < n - 1:
@@ -42,6 +44,7 @@ def _agree_on_prefix(store: dist.Store, rank: int, n: int, timeout: float) -> st
             if store.check([f"request{peer}"]):
                 store.set(store.get(f"request{peer}").decode(), token)
         time.sleep(POLL_SECONDS)
+    store.set(f"{token}/agreed", "1")
     return token
 
 

@@ -105,7 +105,8 @@ def test_text_is_never_run():
 
 
 def test_parabolas_meet_every_constant_but_bounded_gradients_and_directed_graphs():
-    assert CONSTANTS.keys() - KNOWN == {"L", "mu", "G2", "gain", "fade"}  # the class of functions states the first two
+    # The class of functions states the first two, and no theorem for all parameters may assume the last.
+    assert CONSTANTS.keys() - KNOWN == {"L", "mu", "G2", "gain", "fade", "expected_smoothness"}
 
 
 @pytest.mark.parametrize("take", ["last", "mean", "mean_of_steps"])
