@@ -199,15 +199,20 @@ def _short(expr: Any) -> str:
     return text if len(text) <= 200 else text[:197] + "..."
 
 
+def _factored(expr: sp.Expr) -> str:
+    """Write it for a message.  SymPy factors by random points, and fails at a few of them."""
+    with suppress(TypeError):
+        expr = sp.factor(expr)
+    return _short(expr)
+
+
 def _zero(expr: Any, reduce: tuple[Any, Any] | None) -> None:
     numerator = sp.expand(sp.numer(sp.together(sp.sympify(expr))))
     if reduce is not None:
         symbol, square = reduce
         numerator = sp.expand(sp.numer(sp.together(sp.rem(numerator, symbol**2 - square, symbol))))
     if numerator != 0:
-        with suppress(TypeError):  # SymPy factors at random points, and fails at a few; only the message needs it
-            numerator = sp.factor(numerator)
-        raise ProofError(f"what is left is {_short(numerator)}, not 0")
+        raise ProofError(f"what is left is {_factored(numerator)}, not 0")
 
 
 def _nonnegative(expr: Any, region: Mapping[Any, Any]) -> None:
@@ -220,7 +225,7 @@ def _nonnegative(expr: Any, region: Mapping[Any, Any]) -> None:
     parts = [sp.Poly(part, *free).coeffs() if free else [part] for part in sp.fraction(value)]
     signs = [{bool(c > 0) for c in part} for part in parts]
     if len(signs[0]) != 1 or signs[0] != signs[1]:
-        raise ProofError(f"{_short(sp.factor(value))} is not seen to be nonnegative")
+        raise ProofError(f"{_factored(value)} is not seen to be nonnegative")
 
 
 def proof(name: str, statement: str) -> Callable[[Callable[[Proof], None]], Callable[[Proof], None]]:
