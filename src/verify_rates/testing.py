@@ -8,9 +8,11 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from pathlib import Path
 
 import numpy as np
 
+from verify_rates._support.textfiles import decoded
 from verify_rates._support.views import Printer
 from verify_rates.checks._attacks.default_points import on_faces
 from verify_rates.checks._attacks.faces.terms import testable_faces
@@ -25,9 +27,11 @@ from verify_rates.checks._processes import optional
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import Problem
+from verify_rates.proofs_check.checker import MAX_CHARS, read
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
+from verify_rates.theory._lyapunov.state_theorem.answer import DAMAGED, RateFormula
 from verify_rates.theory._lyapunov.state_theorem.attack import ROOM, STEADY, Attack, Trial
+from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import leading_theorem
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
 from verify_rates.theory.claims import Claim, claims
 
@@ -153,7 +157,9 @@ class Case:
         printer.text(repr(self))
 
 
-def cases(claim: str | Claim | RateFormula | Theorem, method: str | Method | None = None) -> st.SearchStrategy[Case]:
+def cases(
+    claim: str | Path | Claim | RateFormula | Theorem, method: str | Method | None = None
+) -> st.SearchStrategy[Case]:
     """Points that meet the conditions of a claim, or of a proved theorem.
 
     They are those that an attack searches.  The first case is a search at extreme parameter values and for each
@@ -161,7 +167,7 @@ def cases(claim: str | Claim | RateFormula | Theorem, method: str | Method | Non
 
     Parameters
     ----------
-    claim : a claim, its id, or a theorem from ``rate(...).formula()``.
+    claim : a claim, its id, a theorem from ``rate(...).formula()``, or the ``.json`` file of its certificate.
     method : for a theorem, a changed step that should still obey it; by default the step that it was proved for.
 
     Returns
@@ -180,6 +186,8 @@ def cases(claim: str | Claim | RateFormula | Theorem, method: str | Method | Non
     >>> case.claim, case.values["N"] <= 2
     ('descent', True)
     """
+    if isinstance(claim, Path) or (isinstance(claim, str) and claim.endswith(".json")):
+        claim = _theorem_in(claim)
     if not isinstance(claim, str | Claim):
         return _cases_of_theorem(claim.stated if isinstance(claim, RateFormula) else claim, method)
     if method is not None:
@@ -187,6 +195,17 @@ def cases(claim: str | Claim | RateFormula | Theorem, method: str | Method | Non
     if isinstance(claim, str):
         claim = claims()[found(claim, claims(), "claim")]
     return _cases_of_claim(claim, _FarCorners(claim))
+
+
+def _theorem_in(path: str | Path) -> Theorem:
+    text = decoded(path, "certificate", MAX_CHARS)
+    try:
+        return leading_theorem(read(text))
+    except DAMAGED as why:
+        raise UsageError(
+            f"{path} is refused ({str(why).rstrip('.')}); import the step that it was proved for, "
+            "or write it again with rate --formula --certificate."
+        ) from None
 
 
 def _cases_of_theorem(theorem: Theorem | None, method: str | Method | None) -> st.SearchStrategy[Case]:

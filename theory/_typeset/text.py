@@ -18,6 +18,10 @@ PREAMBLE = r"""\documentclass{article}
 \newtheorem{theorem}{Theorem}
 \newtheorem{conjecture}{Conjecture}
 """
+FOR_INPUT = r"""% For \input.  The paper must load amsmath, amssymb and amsthm.
+\ifdefined\theorem\else\newtheorem{theorem}{Theorem}\fi
+\ifdefined\conjecture\else\newtheorem{conjecture}{Conjecture}\fi
+"""
 _ESCAPES = {character: f"\\{character}" for character in "&%#{}_"} | {
     "$": r"{\char36}",
     "\\": r"$\backslash$",
@@ -219,9 +223,9 @@ class Latex(str):
         """The text as Markdown with formulas between dollars."""
         return "\n\n".join(block.markdown() for block in self.blocks)
 
-    def save(self, path: str | os.PathLike[str]) -> None:
-        """Write :attr:`document`."""
-        Path(path).write_text(self.document, encoding="utf-8")
+    def save(self, path: str | os.PathLike[str], preamble: bool = True) -> None:
+        r"""Write :attr:`document`, or with ``preamble=False`` the text alone, for ``\input``."""
+        Path(path).write_text(self.document if preamble else FOR_INPUT + self, encoding="utf-8")
 
     def _repr_markdown_(self) -> str:
         return self.markdown

@@ -333,7 +333,8 @@ def test_code_that_cannot_be_read(direction, why):
 @pytest.fixture(scope="module")
 def properties():
     space = {"__name__": __name__}
-    exec(PROPERTIES, space)
+    certificate = ROOT / "theory/_lyapunov/stored/delayed_sgd.nonconvex.json"
+    exec(PROPERTIES.replace("proof.json", certificate.as_posix()), space)
     return space
 
 

@@ -8,9 +8,11 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
+from click.testing import CliRunner
 from with_tex import compiled
 
 import verify_rates as vr
+from verify_rates.cli import main
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.proof_text import numbers
 from verify_rates.theory._typeset.numbers import exactly, rounded
@@ -227,3 +229,13 @@ def test_no_letter_means_two_things():
     assert r"\|\mathcal C(y) - y\|^2" in theorem
     assert r"\mathtt{rho} = 0.5" in theorem
     assert "unused" not in theorem
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("own", ["", r"\newtheorem{theorem}{Theorem}[section]"])
+def test_a_paper_can_input_a_theorem_twice(own, tmp_path):
+    command = ["rate", "gd", "gamma=0.5", "--mu", "0.1", "--sigma2", "1", "--no-preamble"]
+    assert CliRunner().invoke(main, command).exit_code == 2
+    assert CliRunner().invoke(main, [*command, "--latex", str(tmp_path / "rate.tex")]).exit_code == 0
+    preamble = r"\documentclass{article}\usepackage{amsmath,amssymb,amsthm}" + own
+    assert "rate.tex" in compiled(preamble + r"\begin{document}\input{rate}\input{rate}\end{document}", tmp_path)

@@ -37,6 +37,7 @@ OPTIONS = (
     click.option(
         "--width", type=click.Choice(["column", "page"]), help="column sets the LaTeX for a two-column paper."
     ),
+    click.option("--no-preamble", is_flag=True, help="Write the LaTeX for \\input, and not as a whole document."),
     click.option("--proof", is_flag=True, help="The page must have a proof. Without --latex it is printed."),
     click.option("--formula", is_flag=True, help="Find the answer as a formula, and the region in which it holds."),
     click.option(
@@ -75,13 +76,17 @@ class PaperOptions:
     as_json: bool
     details: bool = True  # the long text is printed
     width: str | None = None
+    preamble: bool = True
 
     @staticmethod
     def taken_from(options: dict, as_json: bool, has_proof: bool = False) -> PaperOptions:
         """Take them out of a command's options.  ``has_proof``: the answer has a proof without a formula."""
         path, proof, formula, seconds = map(options.pop, ("latex", "proof", "formula", "formula_seconds"))
         details = options.pop("details", True) or as_json
-        paper = PaperOptions(path, proof, formula, seconds, as_json, details, options.pop("width", None))
+        width, preamble = options.pop("width", None), not options.pop("no_preamble", False)
+        paper = PaperOptions(path, proof, formula, seconds, as_json, details, width, preamble)
+        if not preamble and path is None:
+            raise UsageError("--no-preamble is for a file of LaTeX; give --latex FILE.")
         if paper.width and paper.path is None and not paper.proof:
             raise UsageError("--width is that of the LaTeX; give --latex FILE.")
         if paper.proof and not (paper.formula or has_proof):
@@ -129,7 +134,8 @@ class PaperOptions:
     def _put(self, latex: Latex) -> None:
         latex = at_width(latex.blocks, self.width or "page")
         if self.path is not None:
-            latex.save(self.path)
-            say(f"wrote {self.path}; pdflatex compiles it.")
+            latex.save(self.path, self.preamble)
+            use = "pdflatex compiles it (for \\input, add --no-preamble)" if self.preamble else "\\input reads it"
+            say(f"wrote {self.path}; {use}.")
         elif self.proof:
             click.echo(f"\n{latex}", nl=False)

@@ -9,7 +9,7 @@ from hypothesis import HealthCheck, Phase, given, settings
 import verify_rates as vr
 from verify_rates.checks._attacks.growth.comparison_claims import claim_of_theorem
 from verify_rates.testing import assert_holds, cases
-from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
+from verify_rates.theory._lyapunov.stored import FOLDER, stored_names, stored_theorem
 
 RUNS = "runs on quadratic"
 
@@ -119,3 +119,23 @@ def test_what_is_no_theorem_of_the_method_is_refused():
         cases(replace(theorem, certificate=None))
     with pytest.raises(vr.UsageError, match="its own method"):
         cases("proved.gd", "gd")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_a_certificate_in_a_file_is_a_theorem(encoding, tmp_path):
+    file = tmp_path / "proof.json"
+    file.write_text((FOLDER / "ef_sgd.nonconvex.json").read_text(), encoding=encoding, newline="\r\n")
+    with pytest.raises(AssertionError, match="times its bound"):
+        counted_cases(cases(str(file), error_feedback(memory=0)), 1)
+
+
+@pytest.mark.slow
+def test_a_file_that_proves_nothing_is_refused(tmp_path):
+    file = tmp_path / "proof.json"
+    with pytest.raises(vr.UsageError, match="cannot read the certificate"):
+        cases(file)
+    for text in "", "[]", (FOLDER / "gd.strong.json").read_text().replace('"gd"', '"ef21"'):
+        file.write_text(text)
+        with pytest.raises(vr.UsageError, match="is refused"):
+            cases(file)

@@ -194,19 +194,21 @@ def theorem_of_lemmas(first: Wording, lemmas: Mapping[str, object]) -> TheoremOf
     return theorem
 
 
+def leading_theorem(certificate: Data, measure: Measure | None = None) -> Theorem:
+    """The better one, if the certificate proves two.  Refused unless the checker accepts both."""
+    first = theorem_of(certificate, measure=measure)
+    second = theorem_of_lemmas(first, certificate[LEMMAS]) if LEMMAS in certificate else None
+    return second if second and second.replaces_first else first
+
+
 def as_printed(certificate: Data, measure: Measure | None = None) -> str | None:
     """The text of an accepted certificate's theorem.  None if it has no parameters, or a form that is not printed."""
     if "parameters" not in certificate:
         return None
     try:
-        first = theorem_of(certificate, measure=measure)
-        if LEMMAS in certificate:
-            second = theorem_of_lemmas(first, certificate[LEMMAS])
-            if second.replaces_first:
-                return second.statement_text
+        return leading_theorem(certificate, measure).statement_text
     except (Unsupported, Refused):
         return None
-    return first.statement_text
 
 
 def _log_of_constants(bound: LetterBound) -> float:
