@@ -53,7 +53,7 @@ class InSeconds(Plain):
     @cached_property
     def line(self) -> TimeLineInLetters:
         """The seconds of a round, in the settings."""
-        hyper = self.law.numbers | {name: name for name in self.law.settings if name in COUNTS}
+        hyper = self.law.timed | {name: name for name in self.law.settings if name in COUNTS}
         compressor = "randk" if self.law.unbiased else "topk"
         return self.network.in_letters(self.law.method, hyper, compressor if "delta" in self.law.settings else None)
 
@@ -92,7 +92,7 @@ class InSeconds(Plain):
     @cached_property
     def costs(self) -> dict[str, float]:
         """T_comp, T_lat and T_bw on this network: of a round with the least H and tau, and with only that cost."""
-        least = self.law.numbers | {name: LEAST[name] for name in self.law.settings if name in COUNTS}
+        least = self.law.timed | {name: LEAST[name] for name in self.law.settings if name in COUNTS}
         idle = self.network.replace(compute=0, encode=0)
         shares = (self.network.least_share, 1) if "delta" in self.law.settings else (1,)
         is_shrinking = not self._step.xreplace({symbol("delta"): 0}).has(symbol("T_bw"))
@@ -169,7 +169,7 @@ class InSeconds(Plain):
     def _usual_choices(self) -> Choices:
         """None, unless every H and tau needs a time line of its own."""
         counts = [name for name in self.law.settings if name in COUNTS]
-        if self.network.has_letters(self.law.method, self.law.numbers, counts):
+        if self.network.has_letters(self.law.method, self.law.timed, counts):
             return {}
         return {name: sorted({LEAST[name], *FEW}) for name in counts}
 

@@ -25,7 +25,8 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory._notation.symbols import parse
-from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
+from verify_rates.theory._timeline.symbolic_round import LEAST
+from verify_rates.theory._timeline.tasks.periods import constants, costs_at, period_steps, words_used
 
 if TYPE_CHECKING:
     from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
@@ -112,7 +113,7 @@ class Law:
     @cached_property
     def settings(self) -> tuple[str, ...]:
         """What may be chosen besides the step size: delta, H and tau, where the method has them and they are free."""
-        words = words_used(self.method, constants(self.method, self.numbers))
+        words = words_used(self.method, constants(self.method, self.timed))
         has_share = "compress" in words and "Delta2" not in self._names
         has_share |= "masked" in words and "delta" in self._names
         counts = [name for name in COUNTS if name in self.method.hyper._fields and name not in self.hyper]
@@ -127,6 +128,20 @@ class Law:
     def numbers(self) -> dict[str, float]:
         """The hyper-parameters that are fixed at numbers."""
         return {name: _plain(value) for name, value in self.hyper.items() if sp.S(value).is_number}
+
+    @cached_property
+    def timed(self) -> dict[str, float]:
+        """The same for a time line.  One without a default gets some value, unless that changes the costs."""
+        method = self.method
+        missing = set(method.hyper._fields) - {STEP_SIZE, *self.numbers, *method.hyper._field_defaults}
+        if not missing:
+            return self.numbers
+        one, other = (self.numbers | {name: LEAST.get(name, value) for name in missing} for value in (0.5, 0.25))
+        costs = [[costs_at(method, constants(method, hyper), t) for t in (0, 1)] for hyper in (one, other)]
+        if costs[0] != costs[1]:
+            names = ", ".join(sorted(missing - LEAST.keys()))
+            raise UsageError(f"the seconds of {method.name} need a value for {names}; give a default in its Hyper.")
+        return one
 
     def with_hyper(self, fixed: Mapping[str, float]) -> Law | None:
         """The law at these hyper-parameters; None if it is about others.  A server step is 1 unless it is given."""
@@ -199,7 +214,7 @@ class Law:
 
     def steps_per_round(self, values: Values) -> ArrayLike:
         """H, or the period of the method."""
-        return values["H"] if "H" in self.settings else period_steps(self.method, constants(self.method, self.numbers))
+        return values["H"] if "H" in self.settings else period_steps(self.method, constants(self.method, self.timed))
 
     def promise(self, values: Values, eps: float) -> Promise:
         """The fewest rounds after which the bound is at most eps."""

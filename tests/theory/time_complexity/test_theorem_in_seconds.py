@@ -2,6 +2,8 @@
 
 import json
 import math
+from dataclasses import replace
+from typing import NamedTuple, get_type_hints
 
 import numpy as np
 import pytest
@@ -10,6 +12,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates._guarantees.laws import law_for
 from verify_rates.cli import main
+from verify_rates.solvers.method import get_method
 from verify_rates.theory._time_complexity.answer import InSeconds
 from verify_rates.theory._time_complexity.law import Law
 from verify_rates.theory._time_complexity.step_price import Network
@@ -185,3 +188,23 @@ def test_a_wrong_network_is_one_sentence(wrong, words):
     done = CliRunner().invoke(main, [*RATE, *wrong])
     assert (done.exit_code, done.stderr.count("\n")) == (2, 1)
     assert words in done.stderr
+
+
+def without_defaults(name):
+    method = get_method(name)
+    return replace(method, hyper=NamedTuple("Hyper", list(get_type_hints(method.hyper).items())))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["dd_ef_sgd", "local_sgd", "sgd_momentum"])
+def test_hyper_parameters_need_no_defaults(name):
+    law = law_for(name, "nonconvex")
+    own = replace(law, method=without_defaults(name))
+    assert str(InSeconds(own, Network(**LINK))) == str(InSeconds(law, Network(**LINK)))
+
+
+@pytest.mark.slow
+def test_a_probability_of_communication_is_not_guessed():
+    law = Law.from_text(without_defaults("scaffnew"), "F0/(gamma*k)", "1/L", measure="grad_norm", take="mean")
+    with pytest.raises(vr.UsageError, match="need a value for p"):
+        str(InSeconds(law, Network(**LINK)))

@@ -234,7 +234,7 @@ def test_no_letter_means_two_things():
 @pytest.mark.slow
 @pytest.mark.parametrize("own", ["", r"\newtheorem{theorem}{Theorem}[section]"])
 def test_a_paper_can_input_a_theorem_twice(own, tmp_path):
-    command = ["rate", "gd", "gamma=0.5", "--mu", "0.1", "--sigma2", "1", "--no-preamble"]
+    command = ["rate", "gd", "gamma=0.5", "--mu", "0.1", "--sigma2", "1", "--workers", "2", "--no-preamble"]
     assert CliRunner().invoke(main, command).exit_code == 2
     assert CliRunner().invoke(main, [*command, "--latex", str(tmp_path / "rate.tex")]).exit_code == 0
     preamble = r"\documentclass{article}\usepackage{amsmath,amssymb,amsthm}" + own
