@@ -99,13 +99,7 @@ def ends(found: Any) -> str:
 
 def line(row: Row) -> str:
     found, (value, failed), published = row.ours.result, row.theirs.result, examples.STORED[row.name]["published"]
-    functions = found.statement["functions"]
-    classes = (
-        [functions]
-        if isinstance(functions, str)
-        else [told["class"] for key, told in functions.items() if key != "objective"]
-    )
-    cells = [row.name.split("/")[1], ", ".join(classes), found.statement["measure"], str(found.statement["steps"])]
+    cells = [row.name.split("/")[1], str(found.statement["steps"])]
     cells += ["" if published is None else f"{published:.8g}", f"{value:.8g}" + " †" * failed, ends(found)]
     cells += ["" if math.isnan(side.cpu) else f"{side.cpu:.3f}" for side in (row.theirs, row.ours)]
     return f"| {' | '.join(cells)} |".replace("_", " ")
@@ -139,17 +133,7 @@ def summary(rows: list[Row], solver: str | None) -> list[str]:
 
 
 def write_page(rows: list[Row], solver: str) -> None:
-    heads = [
-        "method",
-        "problem",
-        "measure",
-        "steps",
-        "published",
-        "PEPit",
-        "ours",
-        "PEPit, CPU s",
-        "ours, CPU s",
-    ]
+    heads = ["example", "steps", "published", "PEPit", "ours", "PEPit, CPU s", "ours, CPU s"]
     how = "The two tools take turns in one process, and each solves each example once."
     lines = [MARK, "", f"{origin(__file__)} {how}", "", *summary(rows, solver)]
     for family, folder in examples.FAMILIES.items():
