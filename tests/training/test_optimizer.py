@@ -196,7 +196,7 @@ def test_a_message_that_travels_dense_is_warned_of():
         ("diloco", {"compressor": "topk:1"}, {}, "uses no compressor"),
         ("gossip_sgd", {}, {}, "needs a topology"),
         ("gd", {"collective": "nccl"}, {}, "unknown collective"),
-        ("co2", {"wire_dtype": torch.bfloat16}, {}, "sends the weights"),
+        ("co2", {"wire_dtype": torch.int8, "collective": "gloo"}, {}, "cannot add up messages of 8 bits"),
         ("d_psgd", {"wire_dtype": torch.bfloat16, "topology": "ring"}, {}, "sends the weights"),
         ("gd", {"timeout": 0}, {}, "positive"),
         ("adam", {}, {"betas": (0.9, 0.9)}, "not betas"),

@@ -51,8 +51,8 @@ def torch_optimizer(
     compressor : a text such as "topk:3%", a compressor, or one for each link.
     topology : the fixed graph of a method that gossips, such as "ring".
     collective : "direct" sends each message straight to its readers.  "gloo" takes PyTorch's all-reduce and all-gather.
-    wire_dtype : the format of uncompressed vectors on the network, such as ``torch.bfloat16``.  By default that of
-        the state: float32, or float64 for such a model.
+    wire_dtype : ``torch.bfloat16``, ``torch.float16`` or ``torch.int8`` rounds uncompressed vectors on the network.
+        By default they have the format of the state: float32, or float64 for such a model.
     seed : of the method's and the compressor's draws; the same on all ranks.
     timeout : the seconds for which a rank waits for a silent one.
 

@@ -34,18 +34,20 @@ LONGEST_TICK = 1.0  # seconds; after a longer one this process itself was suspen
 FAREWELL_SECONDS = 3.0  # for the news of a fault to leave
 EXIT_SECONDS = 10.0  # without any frame, after which a rank that exits without ``finish`` waits no longer
 
+Messages = dict[int, Tensor]  # bytes by rank
+Payloads = Iterable[tuple[int, Tensor]]  # each with its target
+
 
 class RankError(RuntimeError):
     """A rank is lost or silent, or the ranks do different things.  The run cannot go on."""
 
 
-class Phase(enum.IntEnum):
+class Topic(enum.IntEnum):
     """What a message is."""
 
-    FIRST = 0
-    REPLY = 1
-    HEARTBEAT = 2
-    FAULT = 3
+    DATA = 0
+    HEARTBEAT = 1
+    FAULT = 2
 
 
 class Activity(enum.IntEnum):
@@ -66,16 +68,18 @@ class Label(NamedTuple):
 
 @dataclass(eq=False)
 class Exchange:
-    """``reply`` runs as soon as the first messages of all sources are there, in the thread that brings the last one."""
+    """``use`` takes the messages as soon as all are there, in the thread that brings the last one."""
 
-    number: int = -1  # until this rank begins it
+    number: int = -1  # until this rank reserves it
     sources: Sequence[int] = ()
-    reply: Callable[[Exchange], None] | None = None
-    labels: dict[int, Label] = field(default_factory=dict)  # by rank, as are the messages of both phases
-    messages: tuple[dict[int, Tensor], dict[int, Tensor]] = field(default_factory=lambda: ({}, {}))
+    use: Callable[[Messages], None] | None = None
+    labels: dict[int, Label] = field(default_factory=dict)  # of this rank, and of those whose message has come
+    messages: Messages = field(default_factory=dict)
+    has_begun: bool = False
 
-    def has_all(self, phase: Phase) -> bool:
-        return all(source in self.messages[phase] for source in self.sources)
+    @property
+    def is_complete(self) -> bool:
+        return self.has_begun and all(source in self.labels for source in self.sources)
 
 
 def text_bytes(text: str) -> Tensor:
@@ -98,7 +102,7 @@ class Mailbox:
         self.fault = ""
         self.is_closed = False
         self.seconds_waited = 0.0
-        self._begun = 0
+        self._reserved = 0
         self._last_heartbeat = time.monotonic()
         self._exchanges: defaultdict[int, Exchange] = defaultdict(Exchange)
         self._changed = threading.Condition()
@@ -123,62 +127,63 @@ class Mailbox:
 
     # --- exchanges ---
 
-    def begin(
-        self,
-        payloads: Iterable[tuple[int, Tensor]],
-        sources: Sequence[int],
-        reply: Callable[[Exchange], None] | None = None,
-    ) -> Exchange:
+    def begin(self, payloads: Payloads, sources: Sequence[int]) -> Exchange:
         """Send each target its payload, and expect one from each source."""
-        for target, payload in payloads:
-            self.channels[target].send((Phase.FIRST, self._begun, *self.label), payload)
-        with self._changed:
-            exchange = self._exchanges[self._begun]
-            exchange.number, exchange.sources, exchange.reply = self._begun, sources, reply
-            exchange.labels[self.rank] = self.label
-            self._begun += 1
-            self._advance(exchange)
+        exchange = self.reserve(sources)
+        self.send(exchange, payloads)
         return exchange
 
-    def send_reply(self, exchange: Exchange, payload: Tensor) -> None:
-        for source in exchange.sources:
-            self.channels[source].send((Phase.REPLY, exchange.number, *exchange.labels[self.rank]), payload)
+    def reserve(self, sources: Sequence[int], use: Callable[[Messages], None] | None = None) -> Exchange:
+        """The next exchange, with the present label.  Any thread may send its payloads later."""
+        with self._changed:
+            exchange = self._exchanges[self._reserved]
+            exchange.number, exchange.sources, exchange.use = self._reserved, sources, use
+            exchange.labels[self.rank] = self.label
+            self._reserved += 1
+        return exchange
 
-    def collect(self, exchange: Exchange, phase: Phase = Phase.FIRST) -> dict[int, Tensor]:
-        """Wait for the messages of the exchange's last phase."""
+    def send(self, exchange: Exchange, payloads: Payloads) -> None:
+        for target, payload in payloads:
+            self.channels[target].send((Topic.DATA, exchange.number, *exchange.labels[self.rank]), payload)
+        with self._changed:
+            exchange.has_begun = True
+            self._advance(exchange)
+
+    def collect(self, exchange: Exchange) -> Messages:
+        """Wait for the messages."""
 
         def is_complete() -> bool:
             for source in exchange.sources:
-                if self.channels[source].has_ended and source not in exchange.messages[phase]:
+                if self.channels[source].has_ended and source not in exchange.labels:
                     self.fail(f"rank {source} has left, but rank {self.rank} needs it; all ranks must call finish().")
-            return exchange.reply is None and exchange.has_all(phase)
+            return exchange.is_complete
 
         self.wait(is_complete)
         with self._changed:
             del self._exchanges[exchange.number]
-        return exchange.messages[phase]
+        return exchange.messages
 
     def _deliver(self, source: int, header: Header, payload: Tensor) -> None:
-        phase, number, *label = header
+        topic, number, *label = header
         with self._changed:
-            if phase == Phase.FAULT:
+            if topic == Topic.FAULT:
                 self.fail(text_of(payload))
-            elif phase != Phase.HEARTBEAT:
+            elif topic != Topic.HEARTBEAT:
                 exchange = self._exchanges[number]
                 exchange.labels[source] = Label(*label)
-                exchange.messages[phase][source] = payload
+                exchange.messages[source] = payload
                 self._advance(exchange)
             self._changed.notify_all()
 
     def _advance(self, exchange: Exchange) -> None:
         if len(set(exchange.labels.values())) > 1:
             self.fail(_disagreement(exchange.labels))
-        elif exchange.reply and exchange.has_all(Phase.FIRST):
+        elif exchange.use and exchange.is_complete:
             try:
-                exchange.reply(exchange)
-            except RuntimeError as error:  # such as a lack of memory, which would end the reading thread unseen
+                exchange.use(exchange.messages)
+            except (RuntimeError, MemoryError) as error:  # it would end the reading thread unseen
                 self.fail(f"rank {self.rank} has failed to add up an average: {error}")
-            exchange.reply = None
+            exchange.use, exchange.messages = None, {}
 
     # --- faults ---
 
@@ -212,7 +217,7 @@ class Mailbox:
         if not self.is_closed and time.monotonic() - self._last_heartbeat > self.timeout / HEARTBEATS:
             self._last_heartbeat = time.monotonic()
             for channel in self.channels.values():
-                channel.send((Phase.HEARTBEAT, 0, *self.label))
+                channel.send((Topic.HEARTBEAT, 0, *self.label))
 
     def _lose(self, peer: int) -> None:
         self.fail(f"rank {peer} is lost: its connection to rank {self.rank} has closed. Resume from a checkpoint.")
@@ -224,7 +229,7 @@ class Mailbox:
                 return
             self.fault = reason
             for channel in self.channels.values():
-                channel.send((Phase.FAULT, 0, *self.label), text_bytes(reason))
+                channel.send((Topic.FAULT, 0, *self.label), text_bytes(reason))
             self._close_channels()
             self._changed.notify_all()
 
@@ -268,7 +273,7 @@ class Mailbox:
         self.timeout = min(self.timeout, EXIT_SECONDS)
         self.label = self.label._replace(activity=Activity.FINISH)
         farewell = self.begin([(peer, NOTHING) for peer in self.others], self.others)
-        self._linger(lambda: self.is_closed or farewell.has_all(Phase.FIRST))
+        self._linger(lambda: self.is_closed or farewell.is_complete)
         self.close()
         if self.fault:
             warnings.warn(self.fault, stacklevel=1)
