@@ -15,7 +15,7 @@ PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
 
 STEPS := theorems verdicts proofs comparisons complexities limits tables timings docs gallery figures notebooks reference stub
 
-.PHONY: install demo lean verify test audit lint types imports $(STEPS) release-check site clean
+.PHONY: install demo lean verify test audit exhaustive lint types imports $(STEPS) release-check site clean
 
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
@@ -42,6 +42,9 @@ test: $(VENV)/.installed-test
 audit: $(VENV)/.installed-dev lean
 	REQUIRE_LEAN=1 $(PYTEST) -m audit
 
+exhaustive: $(VENV)/.installed-dev lean
+	$(PYTEST) -m exhaustive
+
 lint: $(VENV)/.installed-dev types imports
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
@@ -62,7 +65,6 @@ timings: $(VENV)/.installed-peers
 timings: export OMP_NUM_THREADS = 1
 
 release-check: $(VENV)/.installed-dev
-	$(PYTEST) -m exhaustive tests/website/test_guides.py
 	$(BIN)/python tests/package/check_release.py
 
 # The manual as a site.  It takes the stored pages and notebooks as they are, and any warning is an error.

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 def run(pytester):
     pytester.makeconftest((TESTS / "conftest.py").read_text())
     folder = (TESTS / "support").as_posix()
-    pytester.makeini(f"[pytest]\npythonpath = {folder}\nmarkers =\n slow\n exhaustive\n audit")
+    pytester.makeini(f"[pytest]\npythonpath = {folder}\nmarkers =\n slow\n exhaustive\n audit\n thinned")
     return lambda *options: pytester.runpytest_subprocess("-p", "no:verify_rates", *options)
 
 
@@ -35,6 +35,12 @@ def test_quick(): pass
 def test_a_sweep_leaves_only_its_named_cases_in_ci(pytester, run, marks, count):
     pytester.makepyfile(SWEEP.format(2))
     run("-m", marks).assert_outcomes(passed=count)
+
+
+@pytest.mark.parametrize(("options", "count"), [((), 5), (("-m", "exhaustive"), 1), (("-k", "test_sweep"), 5)])
+def test_a_thinned_sweep_keeps_its_cases_of_ci(pytester, run, options, count):
+    pytester.makepyfile(SWEEP.format(2).replace("def test_sweep", "@pytest.mark.thinned(1)\ndef test_sweep"))
+    run(*options).assert_outcomes(passed=count)
 
 
 def test_a_named_case_must_exist(pytester, run):

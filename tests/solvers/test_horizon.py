@@ -125,3 +125,23 @@ def test_a_compressor_that_only_later_steps_use_is_neither_refused_nor_called_un
     with within(STEPS):
         assert unused_parts(["compressor"], method, Hyper(0.5)) == []
     assert vr.simulate(method, "quadratic", HYPER, steps=STEPS, compressor={"downlink": "topk:1"}).steps[-1] == STEPS
+
+
+@pytest.mark.parametrize("size", [doubling, backwards, table])
+def test_code_is_compared_for_the_given_steps(size, monkeypatch):
+    def code(x, w):
+        for t in range(STEPS):
+            x = x - 0.5 * size(t) * sum(w.grad(x, i) for i in range(w.n)) / w.n
+            yield x
+
+    forbid_steps_from(12, monkeypatch)
+    answer = vr.conforms(code, method_with(size), HYPER, steps=STEPS)
+    assert answer or "a small change of the later steps would not show" in str(answer)
+
+
+@pytest.mark.parametrize("size", [doubling, backwards, table])
+def test_a_claim_is_checked_at_its_listed_lengths(size, monkeypatch):
+    forbid_steps_from(12, monkeypatch)
+    grid = vr.product(L=1, gamma=0.5, N=(2, STEPS))
+    stated = {"measure": "function_gap", "bound": "L*V0", "grid": grid, "source": "derived"}
+    assert "CERTIFIED" in str(vr.check(vr.Claim("short", "A loose bound.", method=method_with(size), **stated)))

@@ -1,5 +1,10 @@
-"""The marks `audit` and `exhaustive` take a test out of CI, except for the cases that they name with ``in_ci=``."""
+"""The marks `audit` and `exhaustive` take a test out of CI, except for the cases that they name with ``in_ci=``.
 
+The mark `thinned(N)` keeps N of a costly sweep's exhaustive cases.  `-k` or a case's full name reaches the others, so
+that the author of a method can run all that concerns it.
+"""
+
+import zlib
 from collections import defaultdict
 
 import pytest
@@ -11,7 +16,7 @@ BEYOND_CI = ("audit", "exhaustive")
 def pytest_collection_modifyitems(config, items):
     named, collected = {}, defaultdict(set)
     for item in items:
-        test, _, case = item.nodeid.removesuffix("]").partition("[")
+        test, case = _test_and_case(item)
         collected[test].add(case)
         for mark in [mark for mark in item.iter_markers() if mark.name in BEYOND_CI]:
             item.add_marker("slow")
@@ -24,3 +29,24 @@ def pytest_collection_modifyitems(config, items):
     unknown = [f"{test}[{case}]" for test in named for case in sorted(named[test] - collected[test])]
     if unknown and has_all_cases:
         raise pytest.UsageError(f"in_ci names cases that do not exist: {', '.join(unknown)}")
+    if has_all_cases and not config.getoption("keyword"):
+        left_out = _thinned_out(items)
+        items[:] = [item for item in items if item not in left_out]
+
+
+def _test_and_case(item):
+    test, _, case = item.nodeid.removesuffix("]").partition("[")
+    return test, case
+
+
+def _thinned_out(items):
+    sweeps = defaultdict(list)
+    for item in items:
+        if (mark := item.get_closest_marker("thinned")) and item.get_closest_marker("exhaustive"):
+            sweeps[_test_and_case(item)[0], mark.args[0]].append(item)
+    left_out = set()
+    for (_, count), cases in sweeps.items():
+        # By a checksum, so that the choice is spread over the sweep, and a new case replaces at most one.
+        cases.sort(key=lambda item: zlib.crc32(_test_and_case(item)[1].encode()))
+        left_out.update(cases[count:])
+    return left_out
