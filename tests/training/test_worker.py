@@ -3,6 +3,7 @@
 import warnings
 from typing import NamedTuple
 
+import numba
 import numpy as np
 import pytest
 import torch
@@ -11,11 +12,19 @@ from shipped import shipped
 from trainable import TRAINABLE, question, through_a_file
 
 import verify_rates as vr
+from verify_rates._training import fusion
 
 pytestmark = pytest.mark.slow
 
 STEPS, SEED = 14, 3
 ROUNDING = 1e-9  # sums in another order, which Adam's quotient and orthogonalising amplify
+
+
+def fuse_small_models():
+    """In a rank's process.  Python runs the generated loops here, since compiling them all would take many minutes."""
+    fusion.LEAST_WEIGHTS, fusion.LONGEST_PIECE = 0, 20
+    fusion._inner_product = lambda words, keys: hash(words.tobytes())
+    numba.config.DISABLE_JIT = True
 
 
 def assert_agrees(method, n=4, collective="direct", **changes):
@@ -49,13 +58,19 @@ def assert_agrees(method, n=4, collective="direct", **changes):
         opt.finish()
         return np.array([own, x.detach().numpy()])
 
-    straight, resumed = np.swapaxes(on_ranks(n, lambda rank: (run(rank, ()), run(rank, (5, 8)))), 0, 1)
+    def job(rank):
+        warnings.filterwarnings("error", ".*changed outside")
+        plain = run(rank, ()), run(rank, (5, 8))
+        fuse_small_models()
+        return plain, (run(rank, ()), run(rank, (5, 8)))
+
     rows = np.broadcast_to(final, (n, 48))
     assert np.abs(rows - x0).max() > 1e4 * ROUNDING
-    np.testing.assert_allclose(straight[:, 0], rows, rtol=ROUNDING, atol=ROUNDING)
-    np.testing.assert_allclose(straight[0, 1], rows.mean(0), rtol=ROUNDING, atol=ROUNDING)
-    assert (straight[:, 1] == straight[0, 1]).all()
-    assert (resumed == straight).all()
+    for straight, resumed in np.moveaxis(on_ranks(n, job), 0, 2):
+        np.testing.assert_allclose(straight[:, 0], rows, rtol=ROUNDING, atol=ROUNDING)
+        np.testing.assert_allclose(straight[0, 1], rows.mean(0), rtol=ROUNDING, atol=ROUNDING)
+        assert (straight[:, 1] == straight[0, 1]).all()
+        assert (resumed == straight).all()
 
 
 IN_CI = "dd_ef_sgd co2 diloco decoupled_diloco acco choco_sgd cold ef21_pp marina powersgd salientgrads loscar gtopk"
