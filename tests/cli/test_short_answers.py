@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
-from screen import WITH_SHORT_ANSWERS, assert_fits_a_screen
+from screen import WITH_SHORT_ANSWERS, assert_fits_a_screen, assert_fits_the_columns
 
 import verify_rates as vr
 from verify_rates._arguments.userfile import forget
@@ -22,9 +22,8 @@ from verify_rates.checks.reports.result import Result
 from verify_rates.cli import main
 from verify_rates.cli._front import SECTIONS
 from verify_rates.solvers.method import REGISTRY
-from verify_rates.theory._lyapunov.state_theorem.short_answer import on_one_screen
+from verify_rates.theory._lyapunov.state_theorem.short_answer import state_briefly
 from verify_rates.theory._lyapunov.stored import stored_names, stored_theorem
-from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._planning import decision, rows
 
 LINK = "--latency 80ms --bandwidth 2Gbit/s --size 7B:bf16 --compute 2.5s"
@@ -95,7 +94,7 @@ def test_a_main_command_answers_first_and_fits_a_screen(run, line):
     done = run(line)
     assert re.match(ANSWERS[line], done.stdout.splitlines()[0]), done.output
     assert_fits_a_screen(done.stdout)
-    assert len(done.output.splitlines()) <= LINES
+    assert len(done.output.partition("\nAssumes  ")[0].splitlines()) <= LINES
 
 
 @pytest.mark.parametrize("text", ["x" * 101, "x\n" * 26, ""])
@@ -110,8 +109,7 @@ def test_a_long_answer_is_noticed(text):
 @pytest.mark.slow
 def test_a_short_rate_keeps_all_its_assumptions():
     rate = vr.rate("ef_sgd", {"gamma": 0.01}, mu=0.1, delta=0.5, sigma2=1, zeta2_star=1, n=4)
-    for lines in (LINES, 1):
-        assert all(one in words(rate._short(lines)) for one in [rate.inequality, *rate.assumptions])
+    assert all(one in words(rate._short()) for one in [rate.inequality, *rate.assumptions])
     short, _, folded = rate._repr_html_().partition("<details>")
     assert "from noise" in folded and "from noise" not in short and "Assumes" in short
 
@@ -125,7 +123,7 @@ def test_a_short_rate_keeps_all_its_assumptions():
 )
 def test_a_short_theorem_keeps_its_region_its_terms_and_all_its_assumptions(name):
     theorem = stored_theorem(name)
-    text = on_one_screen(theorem, [], ROOM)
+    text = state_briefly(theorem, [])
     assert_fits_a_screen(text)
     assert all(one in words(text) for one in [*theorem.region, *theorem.bound.terms(), *theorem.assumptions])
 
@@ -168,14 +166,21 @@ def test_a_pass_leads_with_its_blind_spots():
 
 
 @pytest.mark.parametrize("count", [2, 5, 12, 300])
-def test_many_claims_fit_a_screen_and_the_refuted_one_is_shown(count):
+def test_many_claims_keep_their_warnings_and_the_refuted_one_is_shown(count):
     results = [replace(PASS, claim=replace(CLAIM, id=f"theirs.{k}")) for k in range(count)]
     results[-1] = replace(results[-1], verdict=Verdict.REFUTED, message="a run exceeds the bound")
     text = str(Report(results))
-    assert_fits_a_screen(text)
+    assert_fits_the_columns(text)
     assert text.startswith(f"{count} claims: ")
     assert f"theirs.{count - 1}: a run exceeds the bound." in text
-    assert "Not tested by the search" in words(text) or "A consistent claim is not proved." in text
+    assert words(text).count("Not tested by the search") >= count - 1
+
+
+@pytest.mark.parametrize(("verdict", "shown"), [(Verdict.REFUTED, 40), (Verdict.CERTIFIED, 12)])
+def test_a_long_table_leaves_out_only_claims_that_are_as_expected(verdict, shown):
+    claim = replace(CLAIM, grid=({"eta": 1, "N": 1},))
+    results = [Result(replace(claim, id=f"theirs.{k}"), verdict, [], "a reason") for k in range(40)]
+    assert len(re.findall(rf"^{verdict.value}.* theirs", str(Report(results)), re.MULTILINE | re.IGNORECASE)) == shown
 
 
 def test_a_notebook_folds_the_details_of_a_report():

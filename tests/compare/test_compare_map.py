@@ -77,9 +77,16 @@ def test_a_rival_that_wins_on_another_network_is_not_hidden():
     assert "A rival beats every cell on 1 of 2 networks" in str(result)
 
 
-@pytest.mark.parametrize(("milder", "cell"), [(27, "tau = 2, delta = 1: 27 s"), (29, "tau = 2, delta = 0.125: 25 s")])
-def test_among_tied_cells_the_mildest_is_recommended(milder, cell):
-    assert str(made_up(study("M", (90, 100, 25, milder)))).startswith(f"M does best at {cell}")
+@pytest.mark.parametrize(("milder", "is_tied"), [(27, True), (29, False)])
+def test_among_tied_cells_the_mildest_is_recommended(milder, is_tied):
+    answer = in_one_line(made_up(study("M", (90, 100, 25, milder))))
+    assert answer.startswith("M does best at tau = 2, delta = 0.125: 25 s")
+    assert (f"we recommend tau = 2, delta = 1 ({milder} s)" in answer) == is_tied
+
+
+def test_a_rival_is_not_said_to_beat_a_cell_whose_runs_were_cut():
+    result = made_up(study("M", (90, 100, NAN, 80)), rivals=[study("R", (10,) * 4)])
+    assert str(result).startswith("R beats every cell with a known time: 10 s.")
 
 
 @pytest.mark.slow
@@ -92,7 +99,7 @@ def test_the_figure_has_the_rivals_and_one_unit():
 
 def test_a_fast_network_is_no_merit_of_a_cell():
     result = made_up(study("M", (10, 900, 20, 100)), over={"H": [1, 8], "latency": [0.01, 1]}, sgd=(10, 900) * 2)
-    assert str(result).startswith("M does best at H = 8, latency 1 s: 100 s, 9.0 times faster")
+    assert str(result).startswith("At latency 1 s, where SGD compares worst, M does best at H = 8: 100 s, 9.0 times")
     assert "1 10* 900 8 20 100*" in in_one_line(result)
 
 

@@ -9,14 +9,13 @@ from pathlib import Path
 
 import pytest
 from click.testing import CliRunner
-from screen import assert_fits_a_screen
+from screen import assert_fits_a_screen, assert_fits_the_columns
 
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison, long_text
 from verify_rates._compare.answer.races import Split
 from verify_rates._compare.answer.result import Basis, Pending, Point, Statement, Study, Tuning
 from verify_rates._plots.compare_bars import _filled
-from verify_rates._support.screen import LINES
 from verify_rates.cli import main
 from verify_rates.problems._default_tasks import default_tasks
 
@@ -65,14 +64,17 @@ def stored():
     [
         ({"A": [10], "B": [5]}, "B is fastest, by 2.0 times."),
         ({"A": [10, 30], "B": [5, 10]}, "B is fastest in both cases, by 2.0 to 3.0 times."),
-        ({"A": [10, 5], "B": [5, 5], "C": [8, 9]}, "B is fastest in 1 of 2 cases, by 1.6 times. The other is a tie."),
+        (
+            {"A": [10, 5], "B": [5, 5], "C": [8, 9]},
+            "B is fastest in 1 of 2 cases, by 1.6 times. A and B tie in the other",
+        ),
         (
             {"A": [5, 50, 5], "B": [10, 5, 5], "C": [8, 5, 5]},
-            "A is fastest in 1 of 3 cases, by 1.6 times. The other 2 are ties. In 1 of these, A is behind, by 10 times",
+            "A is fastest in 1 of 3 cases, by 1.6 times. The other 2 are ties. In 1 of these, A is 10 times slower.",
         ),
         (
             {"A": [10, 20, 5], "B": [10, 5, 5], "C": [5, 5, 5]},
-            "C is fastest in 1 of 3 cases, by 2.0 times. The other 2 are ties. In 1 of these, A is behind, by 4.0",
+            "C is fastest in 1 of 3 cases, by 2.0 times. The other 2 are ties. In 1 of these, A is 4.0 times slower.",
         ),
         ({"A": [1, 9, 9], "B": [4, 3, 3]}, "B is fastest in 2 of 3 cases, by 3.0 times. A is fastest in 1, by 4.0"),
         ({"A": [10], "B": [10.5], "C": [20]}, "A and B tie for first place."),
@@ -145,7 +147,10 @@ def test_a_method_without_a_gain_is_named_unless_its_time_is_unknown():
 def test_stored_answers_fit_a_screen(stored):
     assert stored
     for result in stored:
-        assert_fits_a_screen(f"{result}\nWrote figure.pdf.")
+        if result.over:  # its table and its findings need more lines
+            assert_fits_the_columns(str(result))
+        else:
+            assert_fits_a_screen(f"{result}\nWrote figure.pdf.")
 
 
 @pytest.mark.slow
@@ -157,17 +162,13 @@ def test_a_large_comparison_fits_and_says_what_it_leaves_out(methods, problems, 
         for method in range(methods)
     ]
     result = comparison(*studies)
-    assert_fits_a_screen(str(result))
+    assert_fits_the_columns(str(result))
     assert ("more networks" in said(result)) == (networks > 1)
-    assert ("more problems" in said(result)) == (problems > 1)
+    assert said(result).count("simulated seconds until") == problems
 
 
-def test_warnings_stay_at_the_cost_of_the_table_and_other_remarks_do_not():
-    remarks = ["It is green", *(f"Warning: number {number}" for number in range(2 * LINES))]
-    result = comparison(study("A", [1], remarks=remarks), study("B", [2]))
-    assert_fits_a_screen(str(result))
-    shown = len(re.findall("Warning: number", str(result)))
-    assert f"The details have {2 * LINES - shown} more warnings." in str(result) and shown > LINES / 2
+def test_a_remark_that_is_no_warning_is_left_to_the_details():
+    result = comparison(study("A", [1], remarks=["It is green"]), study("B", [2]))
     assert "green" not in str(result) and "green" in result.details()
 
 
@@ -239,7 +240,7 @@ def with_predictions(measured, predicted, **fields):
 def test_the_count_and_the_marks_of_predictions_have_one_definition(measured, predicted, count, marks):
     result = with_predictions(measured, predicted, prediction_failed=True)
     details = long_text(result)
-    assert re.findall(r"model predicts (\d of \d)", said(result) + details) == [count, count]
+    assert re.findall(r"model predicts (\d of \d)", details) == [count]
     assert re.findall(r"(\S+)!", details) == marks and "failed" not in details
 
 

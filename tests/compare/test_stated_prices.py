@@ -6,7 +6,7 @@ import verify_rates as vr
 
 pytestmark = pytest.mark.slow
 
-SMALL = {"problem": "quadratic(d=64, mu=0.5)", "worst_case": False, "engine": "numpy", "jobs": 1}
+SMALL = {"problem": "quadratic(d=64, mu=0.5)", "target": 1e-6, "worst_case": False, "engine": "numpy", "jobs": 1}
 
 
 def words(answer):
@@ -16,7 +16,7 @@ def words(answer):
 def test_a_map_names_its_server_the_time_of_compressing_and_the_price_on_gloo():
     network = {"compute": "200ms", "latency": "1s", "bandwidth": "100Mbit/s"}
     answer = words(vr.compare("dd_ef_sgd", over={"tau": [0, 2]}, delta=0.125, rivals=False, **network, **SMALL))
-    for phrase in ("an ideal server that adds", "no time for compressing", "s with collective='gloo'"):
+    for phrase in ("an ideal parameter server", "no time for compressing", "s with collective='gloo'"):
         assert phrase in answer
 
 

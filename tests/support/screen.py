@@ -6,9 +6,14 @@ WITH_SHORT_ANSWERS = ("rate", "worst-case", "tune", "simulate", "timeline", "pla
 
 
 def assert_fits_a_screen(answer: str) -> None:
-    lines = answer.splitlines()
+    """A theorem's assumptions take as many lines as they need."""
+    lines = answer.partition("\nAssumes  ")[0].splitlines()
     assert 0 < len(lines) <= LINES, f"{len(lines)} lines:\n{answer}"
-    assert not [line for line in lines if len(line) > COLUMNS], answer
+    assert_fits_the_columns(answer)
+
+
+def assert_fits_the_columns(answer: str) -> None:
+    assert not [line for line in answer.splitlines() if len(line) > COLUMNS], answer
 
 
 def in_full(arguments):

@@ -13,7 +13,7 @@ from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import shown
-from verify_rates._support.screen import in_columns, wrapped
+from verify_rates._support.screen import in_columns, paragraphs, wrapped
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, Answer, Status
@@ -21,7 +21,7 @@ from verify_rates.theory._lyapunov.proof.rate_choice import rounds_to
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory._lyapunov.rounds.directed_graphs import SHORT_STEPS
 from verify_rates.theory._lyapunov.rounds.rounding import printed, printed_factor
-from verify_rates.theory._notation.result_base import ROOM, UNCHECKED, Brief, with_assumptions
+from verify_rates.theory._notation.result_base import UNCHECKED, Brief, assumed
 from verify_rates.theory._symbolic.assumptions.numbers import as_text
 from verify_rates.theory._symbolic.assumptions.of_operators import CONDITIONAL
 from verify_rates.theory._symbolic.assumptions.record import Key
@@ -243,14 +243,14 @@ class Rate(Answer, Brief):
             yield "target", f"{target:g} after k = {rounds} ({rounds * self.steps_per_round} steps), if {size}"
         yield "verified", self.why
 
-    def _short(self, lines: int = ROOM) -> str:
+    def _short(self) -> str:
         if not self.ok:
             return in_columns(str(self))
         subject, *assumptions = self._lines()
         facts = [f"{name}: {text}" for name, text in self.facts() if not name.startswith(("from ", "verified"))]
         about = [f"for {subject}", *facts, *[UNCHECKED] * (not self.checked)]
         answer = [wrapped(self.headline, later="    "), *(wrapped(line, "  ", "    ") for line in about)]
-        return with_assumptions(answer, assumptions, lines)
+        return paragraphs(answer, assumed(assumptions))
 
     @cached_property
     def _reached_by_a_run(self) -> str:

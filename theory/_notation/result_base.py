@@ -13,7 +13,7 @@ from typing import Any
 from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain
-from verify_rates._support.screen import LINES, fitting, paragraphs, wrapped
+from verify_rates._support.screen import wrapped
 from verify_rates.solvers._sums import as_text
 from verify_rates.theory._notation.units import with_prefix
 
@@ -21,7 +21,6 @@ with later():
     from verify_rates.solvers import measures
 
 ASSUMES = "Assumes  "
-ROOM = LINES - 2  # for a short answer; a command adds its last line, and may name a file that it has written
 UNITS = {"compute": "s", "encode": "s", "latency": "s", "bandwidth": "bit/s", "size": "B", "bytes_sent": "B"}
 ACCEPTED = "accepted by the independent checker"
 UNCHECKED = "not independently checked"
@@ -73,20 +72,11 @@ def of_measure(name: str) -> str:
     return re.sub(r"`` \((.*)\)$", r" \1", line).replace("``", "")
 
 
-def assumed(assumptions: Sequence[str], is_packed: bool = False) -> Iterator[str]:
-    """The assumptions of a short answer, one a line, or as one paragraph."""
-    if is_packed:
-        yield wrapped("; ".join(assumptions), ASSUMES)
-        return
+def assumed(assumptions: Sequence[str]) -> Iterator[str]:
+    """The assumptions of a short answer, one a line."""
     margin = " " * len(ASSUMES)
     for index, assumption in enumerate(assumptions):
         yield wrapped(assumption, margin if index else ASSUMES, f"{margin}  ")
-
-
-def with_assumptions(answer: Sequence[str], assumptions: Sequence[str], lines: int) -> str:
-    """The answer, and all that it assumes.  They are set closer if they need more than so many lines."""
-    layouts = ((False, True), (True, True), (True, False))
-    return fitting((paragraphs(answer, assumed(assumptions, is_packed), gap=gap) for is_packed, gap in layouts), lines)
 
 
 class Told(Plain):
@@ -143,8 +133,8 @@ class Told(Plain):
 class Brief(Told):
     """A result with a short answer.  A notebook shows that, and folds the whole text and the facts."""
 
-    def _short(self, lines: int = ROOM) -> str:
-        """The answer in so many lines, unless its assumptions need more."""
+    def _short(self) -> str:
+        """The short answer, with all that it assumes."""
         raise NotImplementedError
 
     def _repr_html_(self) -> str:

@@ -210,13 +210,6 @@ class InSeconds(Plain):
             if value == (1 / last if name == "delta" else last):
                 yield f"the search stops at {name} = {value:.7g}; a value beyond that may be faster"
 
-    def _layouts(self) -> Iterator[str]:
-        """The text, and a closer one in which the remarks below the indented terms form one paragraph."""
-        yield str(self)
-        lines = list(self._in_letters())
-        end = 1 + max((index for index, line in enumerate(lines) if line.startswith(" ")), default=0)
-        yield "\n  ".join(filter(None, [*lines[:end], "; ".join(lines[end:]), *self._at_numbers()]))
-
     def __str__(self) -> str:
         return "\n  ".join([*self._in_letters(), *self._at_numbers()])
 

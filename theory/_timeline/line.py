@@ -26,7 +26,7 @@ from verify_rates.errors import UsageError, nearest, whole
 from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._notation.result_base import ROOM, Brief
+from verify_rates.theory._notation.result_base import Brief
 from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._timeline.critical_events import walk_on_cycle
 from verify_rates.theory._timeline.delays import delays_in
@@ -136,7 +136,7 @@ class TimeLine(Brief):
     def __str__(self) -> str:
         return "\n".join([*self._lines(), f"link: {self.link}", *(f"note: {note}" for note in self.notes)])
 
-    def _short(self, lines: int = ROOM) -> str:
+    def _short(self) -> str:
         return in_columns("\n".join([*self._lines(), *(f"note: {note}" for note in self.notes)]))
 
     def _lines(self) -> list[str]:
@@ -210,7 +210,7 @@ def timeline(method: str | Method, hyper: Hyper = None, *, steps: int | None = N
     topology : the graph of ``gossip``. Without it, every worker has one neighbour.
     n : the number of workers, unless ``topology`` or ``compute`` gives it.  It chooses no collective, whereas the
         command takes a ring among its ``--workers``; ``collective="ring"`` gives that answer.
-    collective : what carries out ``mean``; by default an ideal server that adds.  "direct" is the exchange of
+    collective : what carries out ``mean``; by default an ideal parameter server.  "direct" is the exchange of
         ``torch_optimizer``, and "gloo" stands for PyTorch's all_reduce and all_gather.  Or name an algorithm of
         :func:`verify_rates.collective`, such as "ring" or "tree(chunks=4)".
         It holds the link until the next collective can start. A FIFO ring holds it for

@@ -279,7 +279,7 @@ class Question:
         return f"compression saves no time among {n} workers: {why}. {sizes}."
 
     def _charged_as_one_transfer(self, compressed: bool) -> list[str]:
-        server = "charged: an ideal server that adds. An average costs"
+        server = "charged: an ideal parameter server. An average costs"
         if compressed and self.workers.senders > 1:
             return [
                 f"{server} the download of {self.workers.senders} messages, at most a whole vector, and one latency.",

@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from verify_rates._support.lazy_imports import later
-from verify_rates._support.screen import in_columns, wrapped
-from verify_rates.theory._notation.result_base import ROOM, UNCHECKED, Brief, interval, of_measure, with_assumptions
+from verify_rates._support.screen import in_columns, paragraphs, wrapped
+from verify_rates.theory._notation.result_base import UNCHECKED, Brief, assumed, interval, of_measure
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.vectors.records import PlainData
 from verify_rates.theory._typeset.text import Latex
@@ -130,7 +130,7 @@ class WorstCase(Brief):
         details = [*Statement(self.statement).lines, f"verified: {self.why}", UNCHECKED]
         return "\n  ".join([self.headline, *details])
 
-    def _short(self, lines: int = ROOM) -> str:
+    def _short(self) -> str:
         if not self.ok:
             return in_columns(str(self))
         asked = self.statement
@@ -143,7 +143,7 @@ class WorstCase(Brief):
         about += [self.why] * (not self.exact or self.status != Status.SOLVED)
         answer = [wrapped(f"{self.headline}, for {what}", later="  "), *(wrapped(line, "  ", "    ") for line in about)]
         exact_gradients = ["gradients without noise"] * (not asked.get("sigma2"))
-        return with_assumptions(answer, [*Statement(asked).lines, *exact_gradients], lines)
+        return paragraphs(answer, assumed([*Statement(asked).lines, *exact_gradients]))
 
     def latex(self) -> Latex:
         """The update rule, the assumptions and the bound, as a theorem.  A notebook shows it typeset."""

@@ -23,7 +23,6 @@ from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.map_text import tabulate_runs
 from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.result import Basis, Pending, Point, Study
-from verify_rates._compare.answer.winners import fastest
 from verify_rates._compare.question.axes import Link
 from verify_rates._compare.question.entries import Entry, read_entry
 from verify_rates._compare.question.grid import Grid, as_axes, fix_at_cell, list_cells
@@ -182,9 +181,7 @@ def _advise_on_winner(
     (panel, *_), *other_problems = panels_of(result)
     if not panel.cells_with_time:
         return []
-    rival = panel.strongest_rival(panel.best)
-    is_rival_faster = fastest([panel.point_at(rival, panel.best), panel.points[panel.best]]) == (0,)
-    winner = rival if is_rival_faster else panel.leader(panel.best)
+    winner = panel.strongest_rival(panel.best) if panel.loses_to_rival(panel.best) else panel.leader(panel.best)
     cell = next(cells[panel.best] for study, cells in zip(studies, layers, strict=True) if study is winner)
     return advise(cell.experiment, cell.link, cell.study, names_problem=bool(other_problems))
 
@@ -217,13 +214,26 @@ def _join_cells(layer: _Layer, cells: Sequence[_TunedCell]) -> Study:
         line=[],
         predicted_line=[],
         arrivals=[updates for study in studies for updates in study.arrivals],
-        remarks=list(dict.fromkeys(remark for study in studies for remark in study.remarks)),
+        remarks=_join_remarks(studies, title),
         # Of texts, `max` picks one that is not empty.
         shortfall=max(study.shortfall for study in studies),
         why_no_prediction=max(reasons),
         bound_accuracy=" or ".join(sorted({study.bound_accuracy for study in studies} - {""})),
         has_unchecked_rate=any(study.has_unchecked_rate for study in studies),
     )
+
+
+def _join_remarks(studies: Sequence[Study], title: str) -> list[str]:
+    """Return each remark once.  One that all variants of the method have, such as all its delays, gets its title."""
+    versions: dict[str, dict[str, str]] = {}
+    for study in studies:
+        for remark in study.remarks:
+            versions.setdefault(remark.replace(study.title, title), {})[study.title] = remark
+    variants = {study.title for study in studies}
+    remarks = []
+    for general, by_variant in versions.items():
+        remarks += [general] if by_variant.keys() == variants else list(by_variant.values())
+    return list(dict.fromkeys(remarks))
 
 
 def _require_equal_steps(experiment: Experiment) -> None:

@@ -13,6 +13,7 @@ import math
 from collections.abc import Sequence
 
 from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.short_answer import tabulate_seconds
 from verify_rates._compare.answer.text import wrap_item
@@ -102,7 +103,7 @@ def _tell_table(experiment: Experiment, results: Sequence[list[Study]]) -> None:
     ]
     parts = [
         "the runs may take long, so the prediction comes first.",
-        "\n".join(tabulate_seconds(sweeps)),
+        "\n".join(tabulate_seconds(make_races(sweeps))),
         *dict.fromkeys(wrap_item(f"{reason}.") for reason in reasons if reason),
         "The runs begin now. To stop at the prediction, give --predict-only, or predict_only=True in Python",
     ]

@@ -11,15 +11,16 @@ from copy import deepcopy
 from html import escape
 
 from verify_rates._compare.answer import map_text, short_answer, tables, text
-from verify_rates._compare.answer.caveats import WARNING, list_caveats
+from verify_rates._compare.answer.caveats import list_caveats
 from verify_rates._compare.answer.comparison import Comparison, describe_each_study
+from verify_rates._compare.answer.doubts import WARNING
 from verify_rates._compare.answer.headline import write_headline
 from verify_rates._compare.answer.notes import describe_setup, describe_tuning, list_notes
 from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.races import Race, make_races
 from verify_rates._compare.answer.result import CLOSE, Point, Study
 from verify_rates._compare.answer.tuned_values import tuned_values
-from verify_rates._compare.answer.winners import summarise
+from verify_rates._compare.answer.winners import count_good_predictions, distinct_runs, summarise
 from verify_rates._compare.number_formats import format_quantity, format_range
 from verify_rates._pages.markup import embedded, filled
 from verify_rates._plots.compare import has_bands
@@ -46,13 +47,16 @@ def page_of(result: Comparison) -> str:
     races = make_races(known.sweeps)
     answer, *opening = [*_verdict(known.studies), *write_headline(races)]
     warnings = [*list_caveats(known.sweeps, races), *short_answer.explain_open_verdict(known.studies)]
+    theory = list(short_answer.describe_theory(known.studies, races))
+    if known.studies[0].is_measured and (runs := [run for race in races for run in distinct_runs(race.cases)]):
+        theory.insert(0, f"{count_good_predictions(runs)}.")
     return filled(
         "comparison_report.html",
         answer=escape(answer),
         opening=f"<p>{escape(' '.join(opening))}</p>",
         seconds=embedded(known.plot(), SECONDS, DPI),
         times=_times(races) + _next_step(known),
-        caveats=f"{_list(warnings)}<p>{escape(' '.join(short_answer.describe_theory(known.studies, races)))}</p>",
+        caveats=f"{_list(warnings)}<p>{escape(' '.join(theory))}</p>",
         setup="".join(f"<dt>{escape(term)}<dd>{_lines(lines)}" for term, lines in _setup(known, races) if lines),
         details="".join(_folded(*part) for part in _details(known)),
         made=escape(f"verify-rates {versions()['verify-rates']}"),
@@ -69,7 +73,7 @@ def _page_of_map(result: Comparison) -> str:
         opening=f"<p>{escape(' '.join(opening))}</p>",
         seconds=embedded(result.plot(title=""), "The seconds to the target in each cell.", DPI),
         times=_next_step(result),
-        caveats=_list(map_text.findings(result, rows, len(rows))),
+        caveats=_list(map_text.findings(result, rows)),
         setup=f"<dt>Network<dd>{escape(map_text.describe_modelling(result))}<dt>Notes<dd>{_lines(notes)}",
         details=_folded("All times and tuned values", f"<pre>{escape(result.details())}</pre>"),
         made=escape(f"verify-rates {versions()['verify-rates']}"),

@@ -14,10 +14,11 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
 
+from verify_rates._compare.answer.figure_warnings import list_figure_warnings
 from verify_rates._compare.answer.headline import Finish
 from verify_rates._compare.answer.races import Race, Split
-from verify_rates._compare.answer.result import Point, Study
-from verify_rates._compare.number_formats import UNCOMPRESSED, format_number, format_quantity
+from verify_rates._compare.answer.result import Point
+from verify_rates._compare.number_formats import format_number, format_quantity
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.canvas import new_figure
@@ -26,6 +27,7 @@ from verify_rates._plots.compare_seconds import (
     TITLE_LETTERS_AN_INCH,
     problem_in_words,
     tuned_and_modelled,
+    warn_below,
 )
 from verify_rates._support.plain_data import no_formula
 
@@ -49,12 +51,14 @@ def bars_figure(races: Sequence[Race], network: str, width: float) -> Figure:
     headings = [_heading(race, "" if is_one_task else task, width) for race, task in zip(races, tasks, strict=True)]
     sentences = [f"{tasks[0]}."] if is_one_task else []
     sentences += [*_on_the_panels(races), tuned_and_modelled(studies, network)]
-    caption = _filled(" ".join(sentences), LETTERS_AN_INCH * width)
+    warnings = list_figure_warnings(races)
+    caption = "\n".join(_filled(" ".join(part), LETTERS_AN_INCH * width) for part in (warnings, sentences) if part)
     labels = [_filled(study.title, LABEL_LETTERS) for study in studies]
     if "ax" in canvas.style() and len(races) == len(races[0].cases) == 1:
         figure, axes = canvas.new_axes(width, width)
         _row([axes], races[0], labels, room=2 * NUMBERS)
         canvas.legend(axes, handles=_keys(races))
+        warn_below(axes, warnings)
         return figure
     networks = len(races[0].cases)
     down, across = (1, networks) if width > house.NARROW else (networks, 1)
@@ -82,9 +86,6 @@ def _on_the_panels(races: Sequence[Race]) -> Iterator[str]:
     is_beyond = any(point.predicted > _right_end(points) for points in cases for point in points)
     if is_beyond and races[0].studies[0].is_measured:
         yield "An arrow marks a prediction beyond the panel."
-    for studies in zip(*(race.studies for race in races), strict=True):
-        if all(UNCOMPRESSED in " ".join(study.remarks) for study in studies):
-            yield f"{studies[0].title} runs {UNCOMPRESSED} here."
     missing = dict.fromkeys(study.title for race in races for study in race.studies if study.why_no_prediction)
     if missing and not races[0].studies[0].is_measured:
         yield f"With no prediction: {', '.join(missing)}."
@@ -107,7 +108,7 @@ def _heading(race: Race, task: str, width: float) -> str:
 
 def _row(row: Sequence[Axes], race: Race, labels: Sequence[str], room: float) -> None:
     for axes, network, points in zip(row, race.networks, race.cases, strict=True):
-        _panel(axes, points, race.studies, room)
+        _panel(axes, points, race, room)
         axes.set_title(_network_in_words(network), size=8.5, style="italic", pad=3)
     row[0].set_yticks(range(len(labels)), labels)
     row[0].set_ylim(len(race.studies) - 0.5, -0.5)
@@ -125,9 +126,9 @@ def _right_end(points: Sequence[Point]) -> float:
     return max([longest, *ends, *ticks])
 
 
-def _panel(axes: Axes, points: Sequence[Point], studies: Sequence[Study], room: float) -> None:
-    right = _right_end(points)
-    for place, (point, colour) in enumerate(zip(points, _colours(points), strict=True)):
+def _panel(axes: Axes, points: Sequence[Point], race: Race, room: float) -> None:
+    studies, right = race.studies, _right_end(points)
+    for place, (point, colour) in enumerate(zip(points, _colours(race, points), strict=True)):
         font = {"weight": "bold", "color": FIRST_IN_TEXT} if colour == FIRST else {}
         axes.text(-0.1 * room * right, place, _seconds(point.tuned), font, ha="right", va="center_baseline", size=8.5)
         if math.isfinite(point.tuned):
@@ -146,17 +147,19 @@ def _seconds(seconds: float) -> str:
     return format_number(seconds) + " s" * math.isfinite(seconds)
 
 
-def _colours(points: Sequence[Point]) -> list[str]:
+def _colours(race: Race, points: Sequence[Point]) -> list[str]:
+    if race.doubts or len(points) == 1:
+        return [OTHER] * len(points)
     finish = Finish.of(points)
     leading = UNDECIDED if finish.is_undecided else FIRST
-    return [leading if place in finish.first and len(points) > 1 else OTHER for place in range(len(points))]
+    return [leading if place in finish.first else OTHER for place in range(len(points))]
 
 
 def _keys(races: Sequence[Race]) -> list[Artist]:
     """Of the marks that the figure has."""
     cases = [points for race in races for points in race.cases]
     every = [point for points in cases for point in points]
-    colours = {colour for points in cases for colour in _colours(points)}
+    colours = {colour for race in races for points in race.cases for colour in _colours(race, points)}
     is_measured = races[0].studies[0].is_measured
     meanings = {OTHER: "tuned runs" if is_measured else "predicted time", **MEANINGS}
     keys: list[Artist] = [Patch(color=colour, label=words) for colour, words in meanings.items() if colour in colours]

@@ -12,6 +12,8 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 
+from verify_rates._compare.answer.figure_warnings import list_figure_warnings
+from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import Study, Trace
 from verify_rates._compare.answer.text import group_by_problem
 from verify_rates._compare.number_formats import format_quantity, format_settings
@@ -53,6 +55,7 @@ def errors_figure(result: Comparison, width: float, at: str | float | None, bits
     network = {sweep.axis: sweep.values[place], **sweep.fixed}
     link = join_with_and([f"{name} {format_quantity(name, value)}" for name, value in network.items()])
     caption = f"Mean and range of fresh seeds, tuned at {link}. Wall-clock time is simulated: {result.network}."
+    caption = " ".join([*list_figure_warnings(make_races(result.sweeps), of_winners=False), caption])
     figure.supxlabel(no_formula(textwrap.fill(caption, round(LETTERS_AN_INCH * width))), size=7)
     return figure
 

@@ -18,6 +18,8 @@ from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocato
 from matplotlib.transforms import ScaledTranslation
 from numpy.typing import ArrayLike
 
+from verify_rates._compare.answer.figure_warnings import list_figure_warnings
+from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import CLOSE, Basis, Study
 from verify_rates._compare.answer.tables import describe_fixed
 from verify_rates._compare.answer.text import group_by_problem, problem_class, source_of_steps, upper_edge
@@ -34,7 +36,7 @@ if TYPE_CHECKING:
 COLOURS = house._COLOURS
 MARKERS = "osD^vP<>"
 MOST_ACROSS = 2  # problems in a row
-PANEL_HEIGHT, STRIP_HEIGHT, MARGIN = 2.6, 1.0, 0.6  # inches
+PANEL_HEIGHT, STRIP_HEIGHT, LINE_HEIGHT, MARGIN = 2.6, 1.0, 0.12, 0.6  # inches
 STRIP = "#f3f3f3"
 BAND_ALPHA = 0.13
 FAINT = 0.35  # opacity of SGD at the given batch
@@ -58,14 +60,17 @@ def name_of(study: Study) -> str:
 def seconds_figure(result: Comparison, width: float, has_strip: bool) -> Figure:
     """A part for each problem, and in it a column for each range of networks.  A strip above them has the bands."""
     problems = list(zip(*(group_by_problem(sweep.studies) for sweep in result.sweeps), strict=True))
+    warnings = list_figure_warnings(make_races(result.sweeps))
     if "ax" in canvas.style() and len(problems) == len(result.sweeps) == 1 and not has_strip:
         figure, axes = canvas.new_axes(width, width)
         _problem(np.array([[axes]]), result, problems[0], has_strip)
         _legends(axes, result, width, has_strip)
+        warn_below(axes, warnings)
         return figure
     across = min(len(problems), MOST_ACROSS if width > house.NARROW else 1)
     down = math.ceil(len(problems) / across)
-    figure = new_figure(width, MARGIN + down * (PANEL_HEIGHT + STRIP_HEIGHT * has_strip))
+    lines = textwrap.wrap(" ".join(warnings), round(LETTERS_AN_INCH * width))
+    figure = new_figure(width, MARGIN + LINE_HEIGHT * len(lines) + down * (PANEL_HEIGHT + STRIP_HEIGHT * has_strip))
     parts = np.ravel(figure.subfigures(down, across, squeeze=False))
     for part, groups in zip(parts, problems, strict=False):
         heights = [STRIP_HEIGHT, PANEL_HEIGHT - MARGIN] if has_strip else [1.0]
@@ -75,8 +80,8 @@ def seconds_figure(result: Comparison, width: float, has_strip: bool) -> Figure:
         _problem(grid, result, groups, has_strip)
         part.suptitle(title_of(groups[0][0], part), size=9, weight="bold")
     _legends(figure.axes[0], result, width, has_strip)
-    caption = tuned_and_modelled(result.studies, result.network)
-    figure.supxlabel(no_formula(textwrap.fill(caption, round(LETTERS_AN_INCH * width))), size=7)
+    lines += textwrap.wrap(tuned_and_modelled(result.studies, result.network), round(LETTERS_AN_INCH * width))
+    figure.supxlabel(no_formula("\n".join(lines)), size=7)
     return figure
 
 
@@ -85,6 +90,16 @@ def tuned_and_modelled(studies: Sequence[Study], network: str) -> str:
     batch = ", with its batch," * any(study.tuning and len(study.tuning.batches) > 1 for study in studies)
     tuned = f"Each method{batch} is tuned for each network."
     return f"{tuned} Steps are {source_of_steps(studies[0])}, and seconds modelled: {network}."
+
+
+def warn_below(axes: Axes, sentences: Sequence[str]) -> None:
+    """Write below the user's own axes, which get no caption."""
+    if sentences:
+        letters = round(LETTERS_AN_INCH * axes.bbox.width / axes.figure.dpi)
+        text = no_formula(textwrap.fill(" ".join(sentences), letters))
+        axes.annotate(
+            text, (0.5, 0), (0, -3), axes.xaxis.label, textcoords="offset points", ha="center", va="top", size=7
+        )
 
 
 def _problem(grid: np.ndarray, result: Comparison, groups: Sequence[Sequence[Study]], has_strip: bool) -> None:

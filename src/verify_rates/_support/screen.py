@@ -1,4 +1,4 @@
-"""A short answer fits one screen: its first line answers the question, and its last one says where the rest is."""
+"""The layout of a short answer.  It aims at one screen, but leaves out no warning for that."""
 
 from __future__ import annotations
 

@@ -403,3 +403,10 @@ def test_alternating_choices_are_written_shortly():
 
     assert write_choices({f"a[{i}]": i % 2 for i in range(100)})[1] == "a[1] = a[3] = ... = a[99] = 1"
     assert "..." not in write_choices({f"a[{i}]": int(i == 4) for i in range(9)})[0]
+
+
+def test_a_short_answer_keeps_all_its_assumptions(monkeypatch):
+    assumptions = [f"assumption {number} {'is long ' * 7}" for number in range(30)]
+    report = checked(lambda let: let.claim("it", let.real("eta", at_most=4), 1))
+    monkeypatch.setattr("verify_rates.checks._theorem_functions.answer.Answer.assumptions", assumptions)
+    assert str(report).count("is long " * 6) == 30

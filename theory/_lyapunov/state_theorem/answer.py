@@ -37,7 +37,7 @@ from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import Theore
 from verify_rates.theory._lyapunov.state_theorem.integers import laws_of
 from verify_rates.theory._lyapunov.state_theorem.page import statement_of_page
 from verify_rates.theory._lyapunov.state_theorem.proof_page import proof_of_page
-from verify_rates.theory._lyapunov.state_theorem.short_answer import on_one_screen
+from verify_rates.theory._lyapunov.state_theorem.short_answer import state_briefly
 from verify_rates.theory._lyapunov.state_theorem.shortcomings import (
     about_growing_noise,
     about_time,
@@ -47,7 +47,6 @@ from verify_rates.theory._lyapunov.state_theorem.shortcomings import (
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, conjecture_of, theorem_of
 from verify_rates.theory._lyapunov.state_theorem.theorem_cache import VARIABLE, Shelf, shelf_of
 from verify_rates.theory._lyapunov.state_theorem.tightness import better_orders, remarks
-from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._typeset.columns import at_width
@@ -245,10 +244,10 @@ class RateFormula:
         notes += self._about_graph
         return [f"{note[0].upper()}{note[1:]}." for note in notes]
 
-    def _short(self, lines: int = ROOM) -> str:
+    def _short(self) -> str:
         if not self.stated:
             return in_columns(str(self))
-        return on_one_screen(self.stated, self._warnings, lines)
+        return state_briefly(self.stated, self._warnings)
 
     def __str__(self) -> str:
         if self.stated is None:

@@ -1,10 +1,10 @@
-"""A theorem on one screen: where it holds, its bound term by term, its complexity, and all its assumptions."""
+"""A theorem in brief: where it holds, its bound term by term, its complexity, and all its assumptions."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from verify_rates._support.screen import COLUMNS, fitting, paragraphs, wrapped
+from verify_rates._support.screen import COLUMNS, paragraphs, wrapped
 from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
 from verify_rates.theory._notation.result_base import assumed
@@ -19,24 +19,12 @@ SOURCES = {  # of a term of the floor, by its constant
 }
 
 
-def on_one_screen(theorem: Theorem, caveats: Sequence[str], lines: int) -> str:
-    """A theorem with many terms or assumptions is set closer.  None of them is left out."""
+def state_briefly(theorem: Theorem, caveats: Sequence[str]) -> str:
     subject, *assumptions = theorem.assumptions
     head = [wrapped(f"{theorem.standing.capitalize()} for {subject}, for {listed(theorem.region)}:", later="  ")]
     remarks = [wrapped(sentence, later="  ") for sentence in (*_complexities(theorem), *caveats)]
     decreasing = [wrapped(line, "  ", "    ") for line in theorem.with_decreasing_steps]
-    by_terms = [*_by_terms(theorem), *decreasing]
-    in_a_row = [wrapped(theorem.inequality, "  ", "    "), *decreasing]
-    layouts = (
-        paragraphs(head, bound, remarks, assumed(assumptions, is_packed), gap=gap)
-        for bound, is_packed, gap in (
-            (by_terms, False, True),
-            (by_terms, True, True),
-            (by_terms, True, False),
-            (in_a_row, True, False),
-        )
-    )
-    return fitting(layouts, lines)
+    return paragraphs(head, [*_by_terms(theorem), *decreasing], remarks, assumed(assumptions))
 
 
 def _by_terms(theorem: Theorem) -> Iterator[str]:

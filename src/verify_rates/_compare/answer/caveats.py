@@ -11,8 +11,10 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from itertools import chain
 
 from verify_rates._compare.answer.asynchrony import describe_asynchrony, note_missing_theory
+from verify_rates._compare.answer.doubts import list_warnings
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
@@ -20,7 +22,6 @@ from verify_rates._compare.answer.tuned_values import reduced_method
 from verify_rates._compare.answer.winners import fastest, warn_of_early_cuts
 from verify_rates._support.lists import join_with_and
 
-WARNING = "Warning: "  # opens a sentence on a task or a study that belongs in the short answer
 FAIR_BASELINE = "'sgd_momentum(beta=[0, 0.5, 0.9])'"
 
 
@@ -28,7 +29,7 @@ def list_caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
     """Return the caveats as sentences.  Each names its problem, unless it holds for all."""
     problems_by_sentence: dict[str, list[str]] = {}
     for race, *groups in zip(races, *(group_by_problem(sweep.studies) for sweep in sweeps), strict=True):
-        found = [*_collect_warnings(race), *warn_of_early_cuts(sweeps, groups), *_warn_of_missing_times(race)]
+        found = [*list_warnings(chain(*groups)), *warn_of_early_cuts(sweeps, groups), *_warn_of_missing_times(race)]
         if len(race.studies) > 1:
             found += _warn_of_split(race, races)
         for sentence in dict.fromkeys(found):
@@ -41,17 +42,17 @@ def list_caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
     asynchronous = [f"{sentence}." for sentence in (*describe_asynchrony(studies), *note_missing_theory(studies))]
     sentences = asynchronous + sentences
     if len(races[0].studies) > 1:
-        sentences += [*_warn_of_reduced_methods(races), *_warn_of_momentum(races), *_warn_of_edges(races)]
+        if ranked := [race for race in races if not race.doubts]:
+            sentences += [*_warn_of_reduced_methods(ranked), *_warn_of_momentum(ranked)]
+        sentences += _warn_of_edges(races)
     return sentences
 
 
 def list_map_caveats(races: Sequence[Race], rivals: Sequence[Study]) -> list[str]:
     """Return the caveats of a map over parameters such as tau and delta.  There a method always has a rival: SGD."""
-    found = [
-        sentence
-        for race in races
-        for sentence in (*_collect_warnings(race), *_warn_of_missing_times(race), *_warn_of_split(race, races))
-    ]
+    found = list_warnings(chain(*(race.studies for race in races), rivals))
+    for race in races:
+        found += [*_warn_of_missing_times(race), *_warn_of_split(race, races)]
     studies = races[0].studies
     if not studies[0].is_measured:
         found += [f"{study.why_no_prediction}." for race in races for study in race.studies if study.why_no_prediction]
@@ -59,11 +60,6 @@ def list_map_caveats(races: Sequence[Race], rivals: Sequence[Study]) -> list[str
     if has_momentum and not has_fair_baseline([*studies, *rivals]):
         found.append(f"Momentum alone may explain a gain over SGD; a fair baseline is {FAIR_BASELINE}.")
     return list(dict.fromkeys([*found, *_warn_of_edges(races)]))
-
-
-def _collect_warnings(race: Race) -> Iterator[str]:
-    for study in race.studies:
-        yield from (f"{sentence}." for sentence in (*study.task, *study.remarks) if sentence.startswith(WARNING))
 
 
 def _warn_of_missing_times(race: Race) -> Iterator[str]:

@@ -22,6 +22,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Unpack
 
 from verify_rates._compare.answer import tables, text
+from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.map_text import long_map, short_map
 from verify_rates._compare.answer.notes import write_notes
 from verify_rates._compare.answer.result import (
@@ -85,7 +86,8 @@ class Comparison(Plain):
     over, baselines : the quantities of a map with their values, and SGD's study on each problem.  The axis of a map is
         "cell", and its studies have a point for each cell, row by row.
     rivals : the studies of a map's simple rivals, such as SGD with momentum.
-    advice : the lines that end the answer, with the winner's call of :func:`verify_rates.torch_optimizer`.
+    advice : the lines that end the answer, with the winner's call of :func:`verify_rates.torch_optimizer`.  There are
+        none if a warning puts the runs in doubt.
     """
 
     axis: str
@@ -99,6 +101,12 @@ class Comparison(Plain):
     _prepare_moves: Pending[PrepareMoves | None] | None = field(default=None, compare=False)  # no copy has it
     rivals: list[Study] = field(default_factory=list)
     advice: list[str] = field(default_factory=list)
+
+    def __post_init__(self) -> None:
+        # The advice is about the first problem.  Version 1.4 has stored it despite a doubt.
+        studies = [study for sweep in self.sweeps for study in (*sweep.studies, *sweep.baselines, *sweep.rivals)]
+        if list_doubts(study for study in studies if study.problem == studies[0].problem):
+            object.__setattr__(self, "advice", [])
 
     @property
     def sweeps(self) -> list[Comparison]:

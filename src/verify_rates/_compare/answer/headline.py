@@ -44,6 +44,17 @@ class Finish(NamedTuple):
 
 
 def write_headline(races: Sequence[Race]) -> list[str]:
+    """Return the paragraphs that open the answer.  Only the problems whose runs are not in doubt have winners."""
+    ranked = [race for race in races if not race.doubts]
+    if len(ranked) == len(races) or len(races[0].studies) == 1:
+        return _describe_results(races)
+    if not ranked:
+        return ["These runs cannot rank the methods; see the warning below."]
+    names = join_with_and([race.name for race in races if race.doubts])
+    return [*_describe_results(ranked), f"That leaves out {names}, whose runs cannot rank the methods."]
+
+
+def _describe_results(races: Sequence[Race]) -> list[str]:
     """Return up to three paragraphs: the answer, the other results, and what explains them."""
     cases = [points for race in races for points in race.cases]
     titles = [study.title for study in races[0].studies]
@@ -130,7 +141,7 @@ def _describe_finishes(studies: Sequence[Study], cases: Sequence[Sequence[Point]
         else:
             who = join_with_and(names) if len(names) < len(titles) or len(names) == 2 else f"All {len(names)} methods"
             yield f"{who} {'tie' if is_measured else 'are predicted to tie'} for first place{where}."
-    yield from _count_the_rest([finish for finish in counts.elements() if finish not in named])
+    yield from _count_the_rest([finish for finish in counts.elements() if finish not in named], titles)
     if named[0].is_won:
         (winner,) = named[0].first
         rest = [points for points in cases if Finish.of(points) not in named]
@@ -150,8 +161,8 @@ def _describe_losses(title: str, method: int, rest: Sequence[Sequence[Point]]) -
     if not slowdowns:
         return
     where = "There" if len(slowdowns) == len(rest) else f"In {len(slowdowns)} of these"
-    margin = f", by {format_range(slowdowns, format_ratio)} times" if all(map(math.isfinite, slowdowns)) else ""
-    yield f"{where}, {title} is behind{margin}."
+    margin = f"{format_range(slowdowns, format_ratio)} times " if all(map(math.isfinite, slowdowns)) else ""
+    yield f"{where}, {title} is {margin}slower."
 
 
 def _lead(points: Sequence[Point], winner: int) -> float:
@@ -160,11 +171,14 @@ def _lead(points: Sequence[Point], winner: int) -> float:
     return math.nan if any(map(math.isnan, others)) else min(others) / points[winner].tuned
 
 
-def _count_the_rest(rest: Sequence[Finish]) -> Iterator[str]:
+def _count_the_rest(rest: Sequence[Finish], titles: Sequence[str]) -> Iterator[str]:
     """Count the cases that no sentence has named, as in "Of the rest, 2 are ties and 1 is undecided"."""
     kinds = Counter(_singular_and_plural(finish) for finish in rest)
     parts = [f"{count} {singular if count == 1 else plural}" for (singular, plural), count in kinds.items()]
-    if len(parts) > 1:
+    if len(set(rest)) == 1 and 0 < len(rest[0].first) < len(titles) and not rest[0].is_undecided:
+        names = join_with_and([titles[method] for method in rest[0].first])
+        yield f"{names} tie in the other {len(rest) if len(rest) > 1 else 'case'}."
+    elif len(parts) > 1:
         yield f"Of the rest, {join_with_and(parts)}."
     elif parts:
         yield f"The other {parts[0].removeprefix('1 ')}."

@@ -12,7 +12,7 @@ import math
 from collections.abc import Iterator, Sequence
 from string import ascii_uppercase
 
-from verify_rates._compare.answer.caveats import WARNING, list_map_caveats
+from verify_rates._compare.answer.caveats import list_map_caveats
 from verify_rates._compare.answer.notes import write_notes
 from verify_rates._compare.answer.panels import (
     Map,
@@ -24,48 +24,21 @@ from verify_rates._compare.answer.panels import (
     panels_of,
 )
 from verify_rates._compare.answer.races import Race
-from verify_rates._compare.answer.short_answer import MAX_LINES, heading_of, warn_of_step_sizes
+from verify_rates._compare.answer.short_answer import heading_of, warn_of_step_sizes, write_closing
 from verify_rates._compare.answer.tables import align_columns, describe_choice
 from verify_rates._compare.answer.tuned_values import describe_settings, tuned_values
 from verify_rates._compare.answer.winners import fastest, is_undecided
 from verify_rates._compare.number_formats import format_number, format_range, format_ratio
 from verify_rates._compare.question.grid import NETWORK, Cell
 from verify_rates._support.lists import join_with_and
-from verify_rates._support.screen import COLUMNS, fitting, paragraphs, wrapped
-from verify_rates.theory._symbolic.vectors.hints import Hint
+from verify_rates._support.screen import COLUMNS, paragraphs, wrapped
 
 LIMITS = {"tau": (0,), "H": (1,), "delta": (1,), "buffer": (1,)}  # no map can reach past these; by default past 0
 
 
 def short_map(result: Map) -> str:
-    """Write the answer for one screen.  It gives up blank lines, later problems, the last findings, and the table."""
-    rows = panels_of(result)
-    opening = [wrapped(sentence) for sentence in headlines(rows)]
-
-    def layout(problems: int, has_tables: bool, max_findings: int | None, gap: bool) -> str:
-        tables = []
-        if has_tables:
-            tables = [line for row in rows[:problems] for line in _lay_out_panels(result, row, is_short=True)]
-        remarks = [*list(findings(result, rows, problems))[:max_findings], describe_modelling(result)]
-        if problems < len(rows) or max_findings or not tables:
-            remarks.append("The details have more tables and findings.")
-        if max_findings:  # as one paragraph, more of them fit
-            remarks = [" ".join(remarks)]
-        closing = [*(wrapped(line, later="  ") for line in remarks), *result.advice, f"{Hint.WHOLE_COMPARISON}."]
-        return paragraphs(opening, tables, closing, gap=gap)
-
-    def ever_shorter() -> Iterator[str]:
-        for problems in range(len(rows), 0, -1):
-            for gap in (True, False):
-                yield layout(problems, has_tables=True, max_findings=None, gap=gap)
-        for max_findings in (6, 5, 4, 3, 2, 1):
-            for gap in (True, False):
-                yield layout(problems=1, has_tables=True, max_findings=max_findings, gap=gap)
-        for gap in (True, False):
-            yield layout(problems=1, has_tables=False, max_findings=None, gap=gap)
-        yield layout(problems=1, has_tables=False, max_findings=2, gap=False)
-
-    return fitting(ever_shorter(), MAX_LINES)
+    remarks = [*findings(result, panels_of(result)), describe_modelling(result)]
+    return paragraphs([tabulate_runs(result)], write_closing(remarks, result.advice))
 
 
 def tabulate_runs(result: Map) -> str:
@@ -78,7 +51,7 @@ def long_map(result: Map) -> str:
     """Write all tables, a line for each cell with its interval and its tuned values, and the notes."""
     rows = panels_of(result)
     return paragraphs(
-        map(wrapped, [*headlines(rows), *findings(result, rows, len(rows))]),
+        map(wrapped, [*headlines(rows), *findings(result, rows)]),
         *(_lay_out_panels(result, row, is_short=False) for row in rows),
         *(lines for row in rows for lines in _tabulate_cells(row[0])),
         *(_tabulate_rivals(row[0]) for row in rows),
@@ -98,19 +71,30 @@ def _describe_network(result: Map) -> str:
 def race_of(panel: Panel) -> Race:
     """Return the panel as a race whose cases are the cells."""
     cases = [[panel.point_at(study, index) for study in panel.studies] for index in range(len(panel.cells))]
-    return Race(panel.studies, panel.cells, cases)
+    return Race(panel.studies, panel.cells, cases, panel.doubts)
 
 
 def headlines(rows: Sequence[Sequence[Panel]]) -> list[str]:
-    """Name the best cell of each problem, and the strongest rival.  That comes first if it wins."""
-    lines = []
-    for panel, *_ in rows:
-        sentences = [_describe_best_cell(panel)]
-        index = panel.best if panel.cells_with_time else 0
-        if panel.rivals:
-            sentences.insert(0 if panel.is_beaten(index) else 1, _describe_strongest_rival(panel, index))
-        lines += [_end_sentence(sentence, panel, len(rows)) for sentence in sentences]
-    return lines
+    return [_end_sentence(sentence, row[0], len(rows)) for row in rows for sentence in _describe_outcome(row[0])]
+
+
+def _describe_outcome(panel: Panel) -> list[str]:
+    """Name the fastest cell, the strongest rival, and a tied cell that we prefer.  A winning rival comes first."""
+    if panel.doubts:
+        return ["These runs cannot rank the cells"]
+    sentences = [_describe_fastest_cell(panel)]
+    index = panel.fastest_cell if panel.cells_with_time else 0
+    if panel.rivals:
+        sentences.insert(0 if panel.is_beaten(index) else 1, _describe_strongest_rival(panel, index))
+    if panel.cells_with_time and (best := panel.best) != index and panel.is_recommended(best):
+        cell, seconds = _name_cell(panel, best), format_number(panel.points[best].tuned)
+        sentences.append(f"Of the tied cells, we recommend {cell} ({seconds} s), which is nearest to plain SGD")
+    return sentences
+
+
+def _name_cell(panel: Panel, index: int) -> str:
+    cell = describe_cell(panel.cells[index])
+    return f"{panel.leader(index).title} at {cell}" if len(panel.studies) > 1 else cell
 
 
 def _describe_strongest_rival(panel: Panel, index: int) -> str:
@@ -125,7 +109,8 @@ def _describe_strongest_rival(panel: Panel, index: int) -> str:
     if panel.is_beaten(index):
         network = _describe_own_network(panel.cells[index])
         beats = "beats" if panel.source is Source.RUNS else "is predicted to beat"
-        return f"{name} {beats} every cell{f' at {network}' if network else ''}: {seconds}"
+        cell = "cell with a known time" if any(math.isnan(own.tuned) for own in panel.points) else "cell"
+        return f"{name} {beats} every {cell}{f' at {network}' if network else ''}: {seconds}"
     pair = [point, panel.points[index]]
     if fastest(pair) == (1,):
         outcome = f"{format_ratio(point.tuned / panel.points[index].tuned)} times as long"
@@ -153,11 +138,11 @@ def _end_sentence(sentence: str, panel: Panel, problems: int) -> str:
     return f"{sentence} ({race_of(panel).name})." if problems > 1 else f"{sentence}."
 
 
-def _describe_best_cell(panel: Panel) -> str:
-    """Name the best cell with its method, its seconds and its gain over SGD."""
+def _describe_fastest_cell(panel: Panel) -> str:
+    """Name the fastest cell with its method, its seconds and its gain over SGD."""
     if not panel.cells_with_time:
         return f"No cell has a {panel.source} time to the target"
-    best = panel.best
+    best = panel.fastest_cell
     own, sgd = panel.points[best], panel.point_at(panel.sgd, best)
     first = fastest([own, sgd])  # the indices of those that are not clearly slower
     if not math.isfinite(sgd.tuned):
@@ -168,24 +153,26 @@ def _describe_best_cell(panel: Panel) -> str:
         gain = f"{format_ratio(1 / panel.gain(best))} times slower than SGD"
     else:
         gain = "with no clear gain over SGD"
-    does = "does" if panel.source is Source.RUNS else "is predicted to do"
-    cell = describe_cell(panel.cells[best])
-    return f"{panel.leader(best).title} {does} best at {cell}: {format_number(own.tuned)} s, {gain}"
+    title, is_run = panel.leader(best).title, panel.source is Source.RUNS
+    if settings := describe_cell({name: value for name, value in panel.cells[best].items() if name not in NETWORK}):
+        claim = f"{title} {'does' if is_run else 'is predicted to do'} best at {settings}:"
+    else:
+        claim = f"{title} {'needs' if is_run else 'is predicted to need'}"
+    if network := _describe_own_network(panel.cells[best]):  # a faster network has shorter times
+        is_compared_everywhere = all(math.isfinite(panel.gain(index)) for index in panel.cells_with_time)
+        claim = f"At {network}, {'where SGD compares worst, ' if is_compared_everywhere else ''}{claim}"
+    return f"{claim} {format_number(own.tuned)} s, {gain}"
 
 
-def findings(result: Map, rows: Sequence[Sequence[Panel]], problems: int) -> Iterator[str]:
-    """Say what could change the answer, and what the prediction and the bound make of the first so many problems."""
-    caveats = list_map_caveats([race_of(row[0]) for row in rows], result.rivals)
-    yield from (caveat for caveat in caveats if caveat.startswith(WARNING))  # a short answer drops the last findings
-    with_time = [row for row in rows[:problems] if row[0].cells_with_time]
-    for runs, *_ in with_time:
-        for sentence in [*_explain_best_cell(runs), *_warn_of_rivals(runs), *_warn_of_edges(result, runs)]:
-            yield _end_sentence(sentence, runs, len(rows))
-    yield from (caveat for caveat in caveats if not caveat.startswith(WARNING))
-    for runs, *others in with_time:
-        for panel in reversed(others):  # the bound comes first, since a short answer may lack its table
-            yield _end_sentence(_compare_with_runs(panel, runs), runs, len(rows))
-    studies = [study for row in rows[:problems] for study in row[0].studies]
+def findings(result: Map, rows: Sequence[Sequence[Panel]]) -> Iterator[str]:
+    """Say what could change the answer, and how the prediction and the bound agree with the runs."""
+    yield from list_map_caveats([race_of(row[0]) for row in rows], [*result.baselines, *result.rivals])
+    for runs, *others in rows:
+        if runs.cells_with_time and not runs.doubts:
+            sentences = [*warn_of_unused_ideas(runs), *_warn_of_rivals(runs), *_warn_of_edges(result, runs)]
+            sentences += [_compare_with_runs(panel, runs) for panel in others]
+            yield from (_end_sentence(sentence, runs, len(rows)) for sentence in sentences)
+    studies = result.studies
     yield from warn_of_step_sizes([point for study in studies for point in study.points])
     # A study has an `origin` or a `bound_accuracy` if its bound was asked for.
     unproved = [
@@ -199,14 +186,10 @@ def findings(result: Map, rows: Sequence[Sequence[Panel]], problems: int) -> Ite
         yield "The steps are predicted on a quadratic model, and only runs show whether that holds."
 
 
-def _explain_best_cell(panel: Panel) -> Iterator[str]:
-    """Give the other settings of the best cell, and say why it was preferred to a faster one."""
-    best, tied = panel.best, panel.tied_for_first(panel.best)
-    parts = [describe_settings(panel.leader(best), [panel.points[best]], known=panel.cells[best])]
-    if best != tied[0]:
-        parts.append(f"the settings nearest to plain SGD of {len(tied)} tied cells")
-    if any(parts):
-        yield f"The best cell has {', and '.join(filter(None, parts))}"
+def warn_of_unused_ideas(panel: Panel) -> Iterator[str]:
+    """Say so if tuning has turned off an idea of the method in the fastest cell."""
+    if panel.cells_with_time and not panel.doubts and (unpaid := panel.points[panel.fastest_cell].unpaid):
+        yield f"For {_name_cell(panel, panel.fastest_cell)}, {unpaid}"
 
 
 def _warn_of_rivals(panel: Panel) -> Iterator[str]:
@@ -240,28 +223,25 @@ def _compare_with_runs(theory: Panel, runs: Panel) -> str:
     has_alternatives = runs.marked or len(runs.studies) > 1
     if chosen is None or not has_alternatives:
         return sentence
-    method = theory.leader(chosen)
-    if chosen == runs.best and method is runs.leader(chosen):
-        return f"{sentence}, and picks the same {'cell' if runs.marked else 'method'}"
-    slowdown = method.points[chosen].tuned / runs.points[runs.best].tuned
+    picked, least = theory.leader(chosen).points[chosen], runs.points[runs.fastest_cell]
+    if fastest([picked, least]) != (1,):
+        return f"{sentence}, and picks one of the fastest {'cells' if runs.marked else 'methods'}"
+    slowdown = picked.tuned / least.tuned
     outcome = f"take {slowdown:.2f} times as long" if math.isfinite(slowdown) else "miss the target"
-    if fastest([method.points[chosen], runs.points[runs.best]]) != (1,):
-        outcome = "are not clearly slower"
-    who = f"{method.title} at " if len(runs.studies) > 1 else ""
-    return f"{sentence}. It prefers {who}{describe_cell(runs.cells[chosen])}, where runs {outcome}"
+    return f"{sentence}. It prefers {_name_cell(theory, chosen)}, where runs {outcome}"
 
 
 def _warn_of_edges(result: Map, panel: Panel) -> Iterator[str]:
-    """Warn if the best cell lies on an edge of the map beyond which there are further values."""
+    """Warn if the fastest cell lies on an edge of the map beyond which there are further values."""
     ends = {
         name: value
-        for name, value in panel.cells[panel.best].items()
+        for name, value in panel.cells[panel.fastest_cell].items()
         if name not in NETWORK
         and value in (result.over[name][0], result.over[name][-1])
         and value not in LIMITS.get(name, (0,))
     }
     if ends:
-        yield f"The best cell lies at the edge of the map, at {describe_cell(ends)}"
+        yield f"The fastest cell lies at the edge of the map, at {describe_cell(ends)}"
 
 
 def _lay_out_panels(result: Map, row: Sequence[Panel], is_short: bool) -> list[str]:
@@ -281,7 +261,7 @@ def _lay_out_panels(result: Map, row: Sequence[Panel], is_short: bool) -> list[s
             blocks.append(_tabulate_panel(result, panel, has_names=True))
 
     legend = ["* fastest, or not clearly slower"] if first.marked else []
-    legend += legend_of_methods(first.studies)
+    legend += [] if first.doubts else legend_of_methods(first.studies)
     for rival in (first.sgd, *first.rivals):
         seconds = [first.point_at(rival, index).tuned for index in range(len(first.cells))]
         if all(map(math.isfinite, seconds)):

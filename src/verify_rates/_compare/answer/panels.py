@@ -15,6 +15,7 @@ from functools import cached_property
 from string import ascii_uppercase
 from typing import Protocol
 
+from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
 from verify_rates._compare.answer.winners import fastest, tied
@@ -62,6 +63,10 @@ class Panel:
     sgd: Study
     rivals: Sequence[Study] = ()
 
+    @cached_property
+    def doubts(self) -> list[str]:
+        return list_doubts([*self.studies, self.sgd, *self.rivals])
+
     def point_at(self, study: Study, index: int) -> Point:
         """Return the point with this source's seconds as its simulated ones, so that one rule of ties serves all."""
         point = study.points[index]
@@ -82,6 +87,10 @@ class Panel:
         """Return whether a rival is clearly faster than every cell on this one's network."""
         cells = [self.points[other] for other in self.on_same_network(index)]
         return fastest([self.point_at(self.strongest_rival(index), index), *cells]) == (0,)
+
+    def loses_to_rival(self, index: int) -> bool:
+        """Return whether a rival is clearly faster than this cell."""
+        return fastest([self.point_at(self.strongest_rival(index), index), self.points[index]]) == (0,)
 
     def _fastest_of(self, studies: Sequence[Study], index: int) -> Study:
         """Return the fastest.  One whose time is unknown comes before one that never reaches the target."""
@@ -105,7 +114,7 @@ class Panel:
     def winners(self, index: int) -> tuple[int, ...]:
         """Return the numbers of the methods that come first in this cell; none if there is only one method."""
         first = fastest([self.point_at(study, index) for study in self.studies])
-        return first if len(self.studies) > 1 else ()
+        return first if len(self.studies) > 1 and not self.doubts else ()
 
     def gain(self, index: int) -> float:
         """Return SGD's seconds on the cell's network over the cell's own."""
@@ -139,10 +148,24 @@ class Panel:
         assert best is not None
         return best
 
+    @property
+    def fastest_cell(self) -> int:
+        """The cell with the least time on the network of the ``best`` one."""
+        return self.tied_for_first(self.best)[0]
+
+    @property
+    def is_answer(self) -> bool:
+        """Whether its times decide.  Those of theory do so only if there are no runs."""
+        return self.source is Source.RUNS or not self.sgd.is_measured
+
+    def is_recommended(self, index: int) -> bool:
+        is_best = index in self.marked and index == self.best_on_same_network(index)
+        return self.is_answer and is_best and not self.loses_to_rival(index)
+
     @cached_property
     def marked(self) -> set[int]:
         """The fastest cell of each network that has several, and those that are not clearly slower."""
-        if self.cells[0].keys() <= set(NETWORK):  # each cell has its own network, and so no rival
+        if self.doubts or self.cells[0].keys() <= set(NETWORK):  # a cell with its own network has no competitor
             return set()
         groups = {tuple(self.on_same_network(index)) for index in self.cells_with_time}
         return {group[first] for group in groups for first in fastest([self.points[index] for index in group])}

@@ -11,7 +11,9 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
+from itertools import chain
 
+from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
 from verify_rates._compare.answer.winners import fastest, points_by_network
@@ -38,11 +40,13 @@ class Race:
     studies : one for each method.
     networks : the latency, the bandwidth and delta of each, as far as they are known.
     cases : for each network, the points of all methods.  Without runs, their times are the predicted ones.
+    doubts : the warnings for which it has no winner.
     """
 
     studies: Sequence[Study]
     networks: Sequence[Mapping[str, float]]
     cases: Sequence[Sequence[Point]]
+    doubts: Sequence[str]
 
     @property
     def split(self) -> Split | None:
@@ -79,7 +83,7 @@ def make_races(sweeps: Sequence[Sweep]) -> list[Race]:
         cases = points_by_network(sweeps, groups)
         if not groups[0][0].is_measured:
             cases = [[_as_predicted(point) for point in points] for points in cases]
-        races.append(Race(groups[0], networks, cases))
+        races.append(Race(groups[0], networks, cases, list_doubts(chain(*groups))))
     return races
 
 

@@ -1,4 +1,4 @@
-"""The short answer of a comparison: the winners, one table of seconds, and the caveats.  It fits a screen.
+"""The short answer of a comparison: the winners, one table of seconds, and all caveats.
 
 A ``Sweep`` has the results over one range, of latencies or of bandwidths.  A ``Race`` regroups them for one problem: it
 has a ``Study`` for each method, and its ``cases`` have the methods' ``Point`` objects on each network.  The table shows
@@ -17,13 +17,12 @@ from verify_rates._compare.answer.races import Race, make_races
 from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates._compare.answer.tables import align_columns, rows_of_study
 from verify_rates._compare.answer.text import Sweep
-from verify_rates._compare.answer.winners import TIE, count_good_predictions, distinct_runs
+from verify_rates._compare.answer.winners import TIE
 from verify_rates._compare.number_formats import format_number, format_quantity, format_ratio
-from verify_rates._support.screen import COLUMNS, LINES, wrapped
+from verify_rates._support.screen import COLUMNS, paragraphs, wrapped
 from verify_rates.checks.reports._notes import counted
 from verify_rates.theory._symbolic.vectors.hints import Hint
 
-MAX_LINES = LINES - 1  # the command adds a line on the files that it wrote
 FASTEST, TIED, UNDECIDED = "*", "=", "?"
 MARKS = {FASTEST: "fastest", TIED: "tied for first", UNDECIDED: "undecided"}
 GIGABIT = 1e9
@@ -32,37 +31,18 @@ NETWORK_ROWS = {"latency": "latency", "bandwidth": "bandwidth, Gbit/s", "delta":
 
 
 def short_answer(sweeps: Sequence[Sweep], network: str, advice: Sequence[str]) -> str:
-    """Write the answer for one screen.  If it is too long, it gives up blank lines, problems, and the last caveats."""
-    races = make_races(sweeps)
-    opening = _write_opening(sweeps[0].studies, races)
-    warnings = [*list_caveats(sweeps, races), *explain_open_verdict(sweeps[0].studies)]
-    closing = [*_write_closing(sweeps[0].studies, races, network), *advice, f"{Hint.WHOLE_COMPARISON}."]
-    answer = ""
-    for problems, shown_warnings, separator in _ever_shorter(len(races), len(warnings)):
-        parts = [opening, _tabulate(races, problems), [*_write_warnings(warnings, shown_warnings), *closing]]
-        answer = separator.join("\n".join(lines) for lines in parts)
-        if len(answer.splitlines()) <= MAX_LINES:
-            break
-    return answer
+    races, studies = make_races(sweeps), sweeps[0].studies
+    remarks = [
+        *list_caveats(sweeps, races),
+        *explain_open_verdict(studies),
+        *describe_theory(studies, races),
+        f"Wall-clock time is simulated: {network}.",
+    ]
+    return paragraphs(_write_opening(studies, races), tabulate_seconds(races), write_closing(remarks, advice))
 
 
-def _ever_shorter(problems: int, warnings: int) -> Iterator[tuple[int, int, str]]:
-    """Yield ever shorter layouts: the numbers of problems and of caveats to show, and what stands between the parts."""
-    for shown in range(problems, 0, -1):
-        yield shown, warnings, "\n\n"
-        yield shown, warnings, "\n"
-    for shown_warnings in range(warnings, -1, -1):
-        yield 0, shown_warnings, "\n"
-
-
-def _write_warnings(warnings: Sequence[str], shown_warnings: int) -> list[str]:
-    """Write the first so many warnings, and count the others."""
-    more = (
-        [f"The details have {counted(len(warnings) - shown_warnings, 'more warning')}."]
-        if shown_warnings < len(warnings)
-        else []
-    )
-    return [wrapped(warning, later="  ") for warning in warnings[:shown_warnings]] + more
+def write_closing(remarks: Sequence[str], advice: Sequence[str]) -> list[str]:
+    return [*(wrapped(remark, later="  ") for remark in remarks), *advice, f"{Hint.WHOLE_COMPARISON}."]
 
 
 def _write_opening(studies: Sequence[Study], races: Sequence[Race]) -> list[str]:
@@ -81,20 +61,10 @@ def explain_open_verdict(studies: Sequence[Study]) -> Iterator[str]:
         yield from text.list_findings([study for study in studies if not study.is_tested])
 
 
-def _write_closing(studies: Sequence[Study], races: Sequence[Race], network: str) -> list[str]:
-    lines = [
-        " ".join(describe_theory(studies, races)),
-        f"Wall-clock time is simulated: {network}.",
-    ]
-    return [wrapped(line, later="  ") for line in lines if line]
-
-
 def describe_theory(studies: Sequence[Study], races: Sequence[Race]) -> Iterator[str]:
-    """Say how well the runs were predicted, and whether the bounds have passed their tests."""
+    """Say whether the times are only predicted, and whether the bounds have passed their tests."""
     if not studies[0].is_measured:
         yield "The steps are predicted on a quadratic model, and only runs show whether that holds."
-    elif runs := [run for race in races for run in distinct_runs(race.cases)]:
-        yield f"{count_good_predictions(runs)}."
     if text.verdict(studies) == text.CONSISTENT and not text.is_verdict_first(studies):
         # The basis RUNS means that a method has no bound.
         has_all = all(study.is_tested and study.basis is not Basis.RUNS for study in studies)
@@ -115,20 +85,12 @@ def warn_of_step_sizes(points: Sequence[Point]) -> Iterator[str]:
 # --- the table --------------------------------------------------------------------------------------------------------
 
 
-def tabulate_seconds(sweeps: Sequence[Sweep]) -> list[str]:
-    """Return the seconds of all problems, methods and networks, as far as the columns allow."""
-    races = make_races(sweeps)
-    return _tabulate(races, len(races))
-
-
-def _tabulate(races: Sequence[Race], shown: int) -> list[str]:
-    """Return the table of the first so many problems.  If it is too wide, it takes fewer networks, evenly spread."""
-    if not shown:
-        return ["The details have the table of seconds."]
+def tabulate_seconds(races: Sequence[Race]) -> list[str]:
+    """Return the table of all problems.  If it is too wide, it takes fewer networks, evenly spread."""
     count = len(races[0].networks)
     for columns in range(min(count, MAX_COLUMNS), 0, -1):
         indices = [round(column * (count - 1) / max(columns - 1, 1)) for column in range(columns)]
-        times = [row for race in races[:shown] for row in rows_of_times(race, indices)]
+        times = [row for race in races for row in rows_of_times(race, indices)]
         rows = align_columns([*rows_of_networks(races[0], indices), *times])
         if max(map(len, rows)) <= COLUMNS:
             break
@@ -136,14 +98,13 @@ def _tabulate(races: Sequence[Race], shown: int) -> list[str]:
     # All problems were aligned as one table.  Now their headings go between the rows.
     remaining = iter(rows)
     lines = [next(remaining) for _ in rows_of_networks(races[0], indices)]
-    for race in races[:shown]:
+    for race in races:
         lines.append(wrapped(heading_of(race)))
         lines += [next(remaining) for _ in rows_of_times(race, indices)]
 
-    legend = legend_of(races[:shown], indices)
-    for left_out, what in ((count - len(indices), "more network"), (len(races) - shown, "more problem")):
-        if left_out:
-            legend.append(f"the details have {counted(left_out, what)}")
+    legend = legend_of(races, indices)
+    if left_out := count - len(indices):
+        legend.append(f"the details have {counted(left_out, 'more network')}")
     return lines + ([wrapped("; ".join(legend), "  ")] if legend else [])
 
 
@@ -155,7 +116,7 @@ def heading_of(race: Race) -> str:
 def legend_of(races: Sequence[Race], indices: Sequence[int]) -> list[str]:
     """Return the meanings of the marks that occur on these networks."""
     methods = range(len(races[0].studies))
-    used = {_mark(race.cases[index], method) for race in races for index in indices for method in methods}
+    used = {_mark(race, race.cases[index], method) for race in races for index in indices for method in methods}
     return [f"{mark} {meaning}" for mark, meaning in MARKS.items() if mark in used]
 
 
@@ -178,7 +139,7 @@ def rows_of_times(race: Race, indices: Sequence[int]) -> Iterator[list[str]]:
         yield from _rows_of_one_method(race.studies[0], [point for (point,) in cases])
         return
     for method, study in enumerate(race.studies):
-        yield [_label(study), *(format_number(points[method].tuned) + _mark(points, method) for points in cases)]
+        yield [_label(study), *(format_number(points[method].tuned) + _mark(race, points, method) for points in cases)]
 
 
 def _rows_of_one_method(study: Study, points: Sequence[Point]) -> Iterator[list[str]]:
@@ -199,10 +160,10 @@ def _label(study: Study) -> str:
     return study.title if len(study.title) <= COLUMNS // 2 else f"{study.title[: COLUMNS // 2 - 3]}..."
 
 
-def _mark(points: Sequence[Point], method: int) -> str:
+def _mark(race: Race, points: Sequence[Point], method: int) -> str:
     """Return the sign beside a method's time: fastest, tied, undecided, or a space."""
     finish = Finish.of(points)
-    if len(points) == 1 or method not in finish.first:
+    if race.doubts or len(points) == 1 or method not in finish.first:
         return " "
     if finish.is_won:
         return FASTEST

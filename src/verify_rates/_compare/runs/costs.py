@@ -51,9 +51,9 @@ def describe_exchange(collective: str | None, encode: Amount, compresses: bool) 
     """Return the phrases that say what the seconds assume of an average.
 
     >>> describe_exchange(None, "120ms", compresses=True)
-    ['averages by an ideal server that adds', '120 ms for compressing']
+    ['averages by an ideal parameter server', '120 ms for compressing']
     """
-    phrases = [f"averages by {TRANSPORTS.get(collective, collective) if collective else 'an ideal server that adds'}"]
+    phrases = [f"averages by {TRANSPORTS.get(collective, collective) if collective else 'an ideal parameter server'}"]
     if compresses and in_buckets(encode, 1):
         phrases.append(f"compressing in {encode}")
     elif compresses:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
+from verify_rates._compare.answer.doubts import JUMPED, TOO_FEW_STEPS
 from verify_rates._compare.number_formats import UNCOMPRESSED, format_number, format_percent, format_range
 from verify_rates._compare.question.settings import DELTA, Choice
 from verify_rates._compare.runs.experiment import Experiment
@@ -106,11 +107,11 @@ def warn_of_brief_runs(experiment: Experiment, best: Iterable[tuple[Choice, Tune
     ]
     if brief and experiment.task.measure == "grad_norm":
         yield (
-            "Warning: some runs end after a few messages, so they may only have jumped onto a plateau, "
+            f"Warning: some runs end after a few messages, so they {JUMPED}, "
             "and tuning may miss such a jump; lower the target, or give a budget to compare the losses"
         )
     elif any(is_plain_sgd(experiment, choice) for choice in brief):
-        yield f"Warning: SGD can finish within {BRIEF_LAGS} steps, too few to tell methods apart; lower the target"
+        yield f"Warning: SGD can finish within {BRIEF_LAGS} steps, {TOO_FEW_STEPS}; lower the target"
 
 
 def explain_shortfall(experiment: Experiment, tuned: Tuned) -> str:

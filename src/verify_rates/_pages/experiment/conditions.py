@@ -10,7 +10,12 @@ from verify_rates._pages.experiment.calls import LINK
 from verify_rates._pages.experiment.gains import Time
 
 # Stored results name the defaults in the words of their release, or not at all, and would seem to differ.
-DEFAULTS = ("each exchange one transfer", "averages by an ideal server that adds", "no time for compressing")
+DEFAULTS = (
+    "each exchange one transfer",
+    "averages by an ideal server that adds",
+    "averages by an ideal parameter server",
+    "no time for compressing",
+)
 _COMMA = re.compile(r", (?![^(]*\))")  # outside brackets
 
 

@@ -40,7 +40,7 @@ def about_the_map(slug: str, question: Map) -> str:
         f"## {question.heading}",
         prose(" ".join([question.setting, *sentences])),
         f"![{slug}: simulated, predicted and proved times in each cell]({map_name(slug)})",
-        prose(" ".join(map_text.findings(result, rows, len(rows)))),
+        prose(" ".join(map_text.findings(result, rows))),
         folded("The call behind the map", f"```text\n{command(question.asked)}\n```"),
     ]
     return "\n\n".join(parts)

@@ -13,12 +13,19 @@ from matplotlib.figure import Figure
 from matplotlib.patches import Patch, Rectangle
 
 from verify_rates._compare.answer import map_text
+from verify_rates._compare.answer.figure_warnings import list_figure_warnings
 from verify_rates._compare.answer.panels import Map, Panel, Source, format_tick, panels_of
 from verify_rates._compare.answer.races import Split
 from verify_rates._compare.number_formats import YEAR, format_number, format_range
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
-from verify_rates._plots.compare_seconds import COLOURS, LETTERS_AN_INCH, TITLE_LETTERS_AN_INCH, problem_in_words
+from verify_rates._plots.compare_seconds import (
+    COLOURS,
+    LETTERS_AN_INCH,
+    TITLE_LETTERS_AN_INCH,
+    problem_in_words,
+    warn_below,
+)
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import found
 
@@ -49,14 +56,16 @@ def map_figure(result: Map, width: float, only: str | None) -> Figure:
         only = found(only, list(dict.fromkeys(str(panel.source) for row in rows for panel in row)), "panel")
         rows = [[panel] for row in rows for panel in row if panel.source == only]
         headlines = []
+    warnings = list_figure_warnings([map_text.race_of(row[0]) for row in rows], of_winners=False)
     if canvas.style().get("ax") is not None and len(rows) == len(rows[0]) == 1:
         figure, axes = canvas.new_axes(width, width)
         _draw_panel(axes, result, rows[0][0], rows[0], axes.bbox.width / figure.dpi)
         _name_winners(axes, rows)
+        warn_below(axes, warnings)
         return figure
 
     title = "\n".join(textwrap.fill(line, round(TITLE_LETTERS_AN_INCH * width)) for line in headlines)
-    note = textwrap.fill(_note(result, rows), round(LETTERS_AN_INCH * width))
+    note = textwrap.fill(" ".join([*warnings, _note(result, rows)]), round(LETTERS_AN_INCH * width))
     across = max(map(len, rows)) if width > house.NARROW else 1
     down = sum(math.ceil(len(row) / across) for row in rows)
     cells_down = _shape(result)[0] + 1 + max(len(row[0].rivals) for row in rows)
@@ -87,10 +96,12 @@ def _note(result: Map, rows: Sequence[Sequence[Panel]]) -> str:
         split = ", non-IID (sorted by label)" if race.split is Split.BY_LABEL else ""
         sentences.append(f"{problem_in_words(race.name)}{split}, until {row[0].sgd.accuracy}.")
         sentences += map_text.describe_other_accuracies(row)
-    if rows[0][0].marked:
-        sentences.append(
-            "Bold cells are fastest on their network, or not clearly slower. The recommended one has a frame."
-        )
+        if row[0].is_answer:
+            sentences += [f"{sentence}." for sentence in map_text.warn_of_unused_ideas(row[0])]
+    if any(row[0].marked for row in rows):
+        sentences.append("Bold marks the fastest cell of a network, and those not clearly slower.")
+    if any(row[0].is_recommended(index) for row in rows for index in row[0].marked):
+        sentences.append("The recommended one has a frame.")
     return " ".join([*sentences, "Each panel has its own learning rates.", map_text.describe_modelling(result)])
 
 
@@ -124,7 +135,7 @@ def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inc
             va="center_baseline",
             in_layout=False,
         )
-        if place in panel.marked and place == panel.best_on_same_network(place):
+        if panel.is_recommended(place):
             axes.add_patch(Rectangle((x, y), 1, 1, fill=False, edgecolor=house.RED, lw=1.2, zorder=3, clip_on=False))
     top = seconds.shape[0] + RIVAL_GAP + 1 + len(panel.rivals)
     axes.set(xlim=(0, seconds.shape[1]), ylim=(0, top), yticks=[], frame_on=False)
@@ -184,6 +195,6 @@ def _fill_with_winners(axes: Axes, panel: Panel, place: int, corner: tuple[int, 
 
 def _name_winners(axes: Axes, rows: Sequence[Sequence[Panel]]) -> None:
     pairs = list(zip(rows[0][0].studies, COLOURS, strict=False))
-    if len(pairs) > 1:
+    if len(pairs) > 1 and not all(row[0].doubts for row in rows):
         keys = [Patch(color=colour, alpha=TINT, lw=0, label=no_formula(study.title)) for study, colour in pairs]
         canvas.legend(axes, handles=keys, loc="outside right center", title="fastest", title_fontsize=7, handlelength=1)

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 
-from verify_rates._support.screen import COLUMNS, LINES, fitting, paragraphs, wrapped
+from verify_rates._support.screen import COLUMNS, paragraphs, wrapped
 from verify_rates.checks._base.verdicts import MOSTLY_UNTESTED, Verdict
 from verify_rates.checks._theorem_functions.execution.trial import Sides
 from verify_rates.checks._theorem_functions.execution.values import write_choices, write_value
@@ -221,25 +221,25 @@ class Answer:
                 yield f"{count:,} cases were dropped: {reason}."
 
     def write_short(self) -> str:
-        return fitting((self._lay_out([self.focus], most) for most in (12, 7, 4, 3)), LINES - 1)
+        return self._lay_out([self.focus])
 
     def write_details(self) -> str:
-        return self._lay_out(self.findings, most=math.inf)
+        return self._lay_out(self.findings)
 
-    def _lay_out(self, shown: list[Finding], most: float) -> str:
+    def _lay_out(self, shown: list[Finding]) -> str:
         width = min(30, max(len(finding.statement.name) for finding in self.findings))
         table = [wrapped(explain(f), f"  {judge(f).value:12}  {f.statement.name:{width}}  ") for f in self.findings]
         blocks = []
         for finding in shown:
             if evidence := describe_evidence(finding):
-                lines = [_fill(label, texts, most) for label, texts in evidence.items() if texts]
+                lines = [_fill(label, texts) for label, texts in evidence.items() if texts]
                 blocks.append([f"{finding.statement.name}:", *lines] if len(shown) > 1 else lines)
-        assumed = [_fill("Assumed", self.assumptions, most), COMPARE] if self.focus.is_flagged else []
+        assumed = [_fill("Assumed", self.assumptions), COMPARE] if self.focus.is_flagged else []
         return paragraphs([wrapped(self.headline)], table, *blocks, [*assumed, *map(wrapped, self.list_caveats())])
 
 
-def _fill(label: str, texts: list[str], most: float) -> str:
-    """Put the texts beside a label, in at most so many lines.  Short texts share a line."""
+def _fill(label: str, texts: list[str]) -> str:
+    """Put the texts beside a label.  Short texts share a line."""
     rows = texts[:1]
     for text in texts[1:]:
         if LABEL_WIDTH + len(f"{rows[-1]}; {text}") <= COLUMNS:
@@ -247,7 +247,5 @@ def _fill(label: str, texts: list[str], most: float) -> str:
         else:
             rows.append(text)
     indent = " " * LABEL_WIDTH
-    lines = "\n".join(wrapped(row, indent, f"{indent}  ") for row in rows).splitlines()
-    if len(lines) > most:
-        lines[int(most) - 1 :] = [f"{indent}... the details have the rest"]
+    lines = [wrapped(row, indent, f"{indent}  ") for row in rows]
     return f"  {label}".ljust(LABEL_WIDTH) + "\n".join(lines).lstrip()

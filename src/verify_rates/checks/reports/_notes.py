@@ -205,6 +205,8 @@ def on_coverage(results: Sequence[Result], attacked: bool, is_brief: bool = Fals
     parts = {result.claim.id: check.message for result in consistent for check in result.checks if check.kind == PART}
     if len(parts) <= MOST_EXPLAINED:
         yield from (f"{claim_id} is covered in part: {reason}." for claim_id, reason in parts.items())
+    else:
+        yield f"{len(parts)} claims are covered only in part; check one alone to see why."
     if fixed := sum(bool(result.claim.covers) for result in passed):
         verb = "has" if fixed == 1 else "have"
         yield f"{counted(fixed, 'claim')} {verb} no free argument, so an attack has nothing to vary."

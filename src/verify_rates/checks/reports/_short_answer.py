@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from verify_rates._support.screen import COLUMNS, Table, fitting, paragraphs, wrapped
+from verify_rates._support.screen import COLUMNS, Table, paragraphs, wrapped
 from verify_rates.checks._base.verdicts import PASSES, Verdict
 from verify_rates.checks.reports import _notes as notes
 from verify_rates.checks.reports._attribution import is_ours
@@ -14,7 +14,7 @@ from verify_rates.checks.reports._coverage import blind_spots, essentials
 from verify_rates.checks.reports._paper_letters import in_paper_letters
 from verify_rates.checks.reports.result import Result
 
-MOST_LINES = 19  # the rest of a screen is for the last line, and for what the command says of files and its exit code
+MAX_ROWS = 12  # a longer table has only claims that are inconclusive, or not as expected
 INDENT = "  "
 NEXT_STEP = "Next, try the theorem as a plain function with @vr.theorem, where you choose what is varied."
 _PART_OF_COUNTEREXAMPLE = re.compile(r"(?<=\.) (?=Run |After )")
@@ -34,8 +34,8 @@ def of_one(row: Row) -> str:
     result = row.result
     parts = _PART_OF_COUNTEREXAMPLE.split(result.counterexample)
     example = [wrapped(part, INDENT, 2 * INDENT) for part in parts if part]
-    rest = [_line(sentence) for sentence in (*_of_the_evidence(row), *_caveats([result]))]
-    return fitting((paragraphs([_headline(row)], example, rest, gap=gap) for gap in (bool(example), False)), MOST_LINES)
+    rest = [_line(sentence) for sentence in (*_of_the_evidence(row), *_caveats([result], shown=[result]))]
+    return paragraphs([_headline(row)], example, rest, gap=bool(example))
 
 
 def _line(sentence: str) -> str:
@@ -84,7 +84,7 @@ def _qualifications(result: Result) -> Iterator[str]:
     return (in_paper_letters(result.claim, sentence) for sentence in (*sentences, result.question) if sentence)
 
 
-def _caveats(results: Sequence[Result]) -> Iterator[str]:
+def _caveats(results: Sequence[Result], shown: Sequence[Result]) -> Iterator[str]:
     """Whom a refutation concerns, and how far a pass reaches."""
     attacked = any(result.attack for result in results)
     yield from notes.on_open_step_sizes(results)
@@ -92,43 +92,29 @@ def _caveats(results: Sequence[Result]) -> Iterator[str]:
         yield NEXT_STEP
     if len(results) <= notes.MOST_EXPLAINED:
         yield from notes.on_attacks(results, notes.MOST_EXPLAINED)
-        yield from notes.on_refutations(results)
         yield from (f"{result.claim.id} is also {result.proof}." for result in results if result.proof)
+    yield from notes.on_refutations(shown)
     yield from notes.on_coverage(results, attacked, is_brief=True)
 
 
 def of_several(summary: str, rows: Sequence[Row]) -> str:
-    """The count of the verdicts, a table, and the findings.  What does not fit is counted."""
+    """The count of the verdicts, a table, and the findings.  A claim without a row still has its warnings."""
     rows = sorted(rows, key=_urgency)
-    return fitting(_layouts(_line(summary), rows), MOST_LINES)
+    results = [row.result for row in rows]
+    count = max(MAX_ROWS, sum(map(notes.needs_remark, results)))
+    shown, others = results[:count], results[count:]
+    table = _table(rows[:count])
+    if others:
+        table.append(f"... and {notes.counted(len(others), 'more claim')}, as expected")
+    explained = [result for result in shown if notes.needs_remark(result) or notes.is_searched(result) or result.scope]
+    explained += [result for result in others if result.verdict in PASSES and any(_qualifications(result))]
+    findings = [" ".join([f"{result.claim.id}: {_reason(result)}.", *_qualifications(result)]) for result in explained]
+    return paragraphs([_line(summary)], table, map(_line, findings), map(_line, _caveats(results, shown)))
 
 
 def _urgency(row: Row) -> tuple[bool, bool, bool]:
     result = row.result
     return result.as_expected, not notes.needs_remark(result), result.verdict is not Verdict.REFUTED or is_ours(result)
-
-
-def _layouts(summary: str, rows: Sequence[Row]) -> Iterator[str]:
-    """From the most complete one to the shortest."""
-    results = [row.result for row in rows]
-    told = [r for r in results if notes.needs_remark(r) or notes.is_searched(r) or r.scope]
-    caveats = list(map(_line, _caveats(results)))
-    if len(rows) < MOST_LINES:
-        table = _table(rows)
-        findings = [_line(" ".join([_finding(r), *_qualifications(r)])) for r in told]
-        yield paragraphs([summary], table, findings, caveats)
-        yield paragraphs([summary], table, findings, caveats, gap=False)
-    urgent = [_line(_finding(result)) for result in told if notes.needs_remark(result)]
-    passes = any(notes.is_searched(result) and result.verdict is Verdict.CONSISTENT for result in results)
-    warning = ["A consistent claim is not proved. The details say what its search has not tested."] * passes
-    for count in range(min(len(rows), MOST_LINES), 0, -1):
-        left_out = [f"... and {notes.counted(len(rows) - count, 'more claim')}"] * (count < len(rows))
-        yield paragraphs([summary], [*_table(rows[:count]), *left_out], urgent[:count], warning, caveats, gap=False)
-    yield paragraphs([summary], _table(rows[:1]), ["The other claims and all caveats are in the details."], gap=False)
-
-
-def _finding(result: Result) -> str:
-    return f"{result.claim.id}: {_reason(result)}."
 
 
 def _table(rows: Sequence[Row]) -> list[str]:

@@ -301,7 +301,7 @@ class Report:
         return [*self.attacks(), *self.scope()]
 
     def _short(self) -> str:
-        """The answer on one screen, without warnings."""
+        """The short answer, without the troubles that the command writes to stderr."""
         if theorems := [answer.write_short() for answer in group_by_theorem(self)]:
             return "\n\n".join([*theorems, self._of_claims._short()] if self._of_claims else theorems)
         rows = [_short_row(result) for result in self]

@@ -12,7 +12,7 @@ from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import split
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted
-from verify_rates._support.screen import fitting, in_columns
+from verify_rates._support.screen import in_columns
 from verify_rates.cli._commands.worst_cases import AHEAD, _command, _posed, _written
 from verify_rates.cli._common.assumptions import assumptions_of
 from verify_rates.cli._common.latex import PaperOptions, for_a_paper
@@ -22,7 +22,6 @@ from verify_rates.cli._common.seconds import in_seconds, network_taken_from, on_
 from verify_rates.cli._common.status_line import doing
 from verify_rates.cli._front import main
 from verify_rates.errors import Unsupported
-from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._symbolic.assumptions.table import Analysis
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
@@ -124,9 +123,8 @@ def _print_theorem(formula: theorems.RateFormula, answer: Rate, seconds: InSecon
         if seconds:
             click.echo(f"\n{seconds}", err=paper.as_json)
         return
-    times = [f"\n{in_columns(text)}" for text in seconds._layouts()] if seconds else [""]
-    layouts = (formula._short(ROOM - time.count("\n")) + time for time in times)
-    print_short(fitting(layouts, ROOM), *_on_the_proof(bool(formula.certificate), paper))
+    times = f"\n\n{in_columns(str(seconds))}" if seconds else ""
+    print_short(formula._short() + times, *_on_the_proof(bool(formula.certificate), paper))
 
 
 def _print_factor(text: str, answer: Rate, paper: PaperOptions) -> None:
@@ -136,8 +134,7 @@ def _print_factor(text: str, answer: Rate, paper: PaperOptions) -> None:
             _print(answer, paper)
         click.echo(f"\n{text}", err=paper.as_json)
         return
-    first = f"{in_columns(text)}\nFor these parameter values:"
-    print_short(f"{first}\n{answer._short(ROOM - len(first.splitlines()))}")
+    print_short(f"{in_columns(text)}\nFor these parameter values:\n{answer._short()}")
 
 
 def _in_letters(answer: Rate, paper: PaperOptions, path: str | None, network: Mapping[str, object]) -> bool:

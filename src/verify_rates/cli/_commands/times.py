@@ -205,7 +205,7 @@ def timeline(
     0.01. Plain data-parallel training (DDP) is METHOD gd with --buckets.
 
     With --workers, or a table of places, an average goes by a ring, as in plan. Otherwise, and with --collective none,
-    it goes to an ideal server that adds.
+    it goes to an ideal parameter server.
 
     H=H, tau=tau and --compressor topk:delta leave these parameters open, and give the seconds of a round as a formula.
     """

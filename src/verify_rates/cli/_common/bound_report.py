@@ -14,7 +14,6 @@ from verify_rates._runs import repeated
 from verify_rates._support.screen import Table, in_columns, paragraphs
 from verify_rates.solvers._engine.history import accurate_from
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
-from verify_rates.theory._notation.result_base import ROOM
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 COARSE = 0.05  # a simulated time is too long by at most this share
@@ -115,8 +114,7 @@ def describe_run(run: CheckedRun, choices: list[str]) -> str:
         reason = f"why: {answer.why}"
         return paragraphs([before], [*facts, reason, *answer.notes, answer.history.summary])
     after = in_columns(in_shell("\n".join([*facts, *answer.notes])))
-    room = ROOM - len(before.splitlines()) - len(after.splitlines()) - 1
-    return paragraphs([before], [answer.rate._short(room), after])
+    return paragraphs([before], [answer.rate._short(), after])
 
 
 def describe_runs(runs: Mapping[str, CheckedRun], choices: list[str]) -> str:

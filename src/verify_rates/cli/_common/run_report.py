@@ -5,10 +5,10 @@ from __future__ import annotations
 import click
 import numpy as np
 
-from verify_rates._support.screen import COLUMNS, Table, fitting, paragraphs, wrapped
+from verify_rates._support.screen import COLUMNS, Table, paragraphs, wrapped
 from verify_rates.cli._common.output import print_facts, print_rows, say
 from verify_rates.solvers._engine.history import History
-from verify_rates.theory._notation.result_base import ROOM, of_measure
+from verify_rates.theory._notation.result_base import of_measure
 
 RECORDS_SHOWN, FEW_RECORDS = 12, 6
 IN_DETAILS = ("engine", "dtype", "bits")  # rows that a short answer leaves out
@@ -40,7 +40,7 @@ def print_details(history: History) -> None:
 
 
 def describe(history: History, times: list[str]) -> str:
-    """What became of the measure, the task, and as many steps as fit."""
+    """What became of the measure, the task, and a few steps."""
     facts = _facts(history)
     facts["method"] += f" with {facts.pop('hyper')}" if "hyper" in facts else ""
     facts["problem"] += f"; workers: {history.settings['n']}, dimension: {history.settings['d']}"
@@ -48,8 +48,7 @@ def describe(history: History, times: list[str]) -> str:
     width = max(map(len, facts)) + 2
     task = [wrapped(str(text), name.ljust(width)) for name, text in facts.items()]
     summary = [wrapped(line, later="  ") for line in (history.summary, *times)]
-    layouts = [paragraphs(summary, task, _table(history, records)) for records in range(FEW_RECORDS, 1, -1)]
-    return fitting([*layouts, paragraphs(summary, task, gap=False)], ROOM)
+    return paragraphs(summary, task, _table(history, FEW_RECORDS))
 
 
 def _table(history: History, records: int) -> list[str]:

@@ -1,0 +1,28 @@
+"""Find the warnings of a comparison, and among them the doubts: those that put the order of its times in question.
+
+A problem with a doubt keeps its times, but gets no winner and no advice.  Stored comparisons have their warnings only
+as text, so a doubt is known by a phrase, which must not change.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from verify_rates._compare.answer.result import Study
+
+WARNING = "Warning: "  # opens a sentence on a task or a study that belongs in the short answer
+TOO_FEW_STEPS = "too few to tell methods apart"
+JUMPED = "may only have jumped onto a plateau"
+DOUBTFUL_RANKING = "so the ranking is doubtful"
+DOUBTFUL_TIME = "so its time is doubtful"
+DOUBTS = (TOO_FEW_STEPS, JUMPED, DOUBTFUL_RANKING, DOUBTFUL_TIME)
+
+
+def list_warnings(studies: Iterable[Study]) -> list[str]:
+    """Return each warning once, as a sentence."""
+    notes = (note for study in studies for note in (*study.task, *study.remarks))
+    return list(dict.fromkeys(f"{note}." for note in notes if note.startswith(WARNING)))
+
+
+def list_doubts(studies: Iterable[Study]) -> list[str]:
+    return [warning for warning in list_warnings(studies) if any(phrase in warning for phrase in DOUBTS)]
