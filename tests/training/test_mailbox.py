@@ -208,6 +208,20 @@ def test_on_macos_every_send_has_the_length_of_its_receive():
     assert max(on_ranks(2, job)) < sum(lengths) + 500 * len(lengths)
 
 
+def test_long_and_short_messages_arrive_intact():
+    least, most = channel.LONG_MESSAGE_BYTES, channel.LONG_FRAME_BYTES
+    lengths = [least - 1, least, 0, most, most + 1, 7, (channel.POSTED_LONG_FRAMES + 1) * most]
+
+    def job(rank):
+        mailbox, peer = mailbox_module.Mailbox(PATIENCE), 1 - rank
+        torch.manual_seed(0)
+        messages = [torch.randint(256, [251], dtype=torch.uint8).repeat(size // 251 + 1)[:size] for size in lengths]
+        exchanges = [mailbox.begin([(peer, message)], [peer]) for message in messages]
+        return all(map(torch.equal, [mailbox.collect(exchange)[peer] for exchange in exchanges], messages))
+
+    assert all(on_ranks(2, job))
+
+
 def test_closing_waits_for_as_long_as_frames_leave(monkeypatch):
     clock, link = SimpleNamespace(now=0), SimpleNamespace(last_frame=0, close=lambda: None)
 

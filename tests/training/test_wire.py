@@ -54,6 +54,7 @@ def test_zeros_stay_and_divergence_shows(dtype, count):
 def test_sums_of_many_pieces(n):
     def job(rank):
         collectives.PIECE, collectives.WINDOW_BYTES = 2**13, 2**15
+        collectives.LONG_FRAME_BYTES = 2**15
         direct, sums = collectives.Direct(Mailbox(PATIENCE)), []
         for dtype in (None, *SHORT):
             for count in (0, 1, 25 * 2**13 + 1):

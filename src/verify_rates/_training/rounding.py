@@ -1,6 +1,7 @@
 """Dense vectors as bytes on the host, perhaps rounded to 16 or 8 bits.
 
 An entry is rounded up or down at random, so that it is right on average.  Zeros stay, and divergence stays visible.
+NumPy makes the temporary arrays, since PyTorch's aligned ones fragment the heap by as much as a whole vector.
 """
 
 from __future__ import annotations
@@ -11,13 +12,13 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from verify_rates._training.codes import _power_of_two_below
 from verify_rates._training.mailbox import as_bytes
 from verify_rates.solvers._weight_exchange import BLOCK
 
 LEVELS = 127  # of either sign
-DRAW_VALUES = 2**16  # float32 holds the sum of a level and such a fraction exactly
+DRAW_VALUES = 2**16  # float32 holds a level with so many fractions exactly
 LEAST_SCALE = (LEVELS + 1) * torch.finfo(torch.float32).tiny  # so that no spacing is subnormal
+EXPONENT = 0xFF << 23  # its bits in float32
 
 
 class Rounding(NamedTuple):
@@ -28,35 +29,57 @@ class Rounding(NamedTuple):
         """Each piece has its own draws, so that they do not depend on the order in which threads work."""
         if self.dtype is None or self.dtype == torch.float32 or not len(v):
             return as_bytes(v.to(self.dtype))
-        if self.dtype == torch.int8:
-            blocks = _blocks(v.float())
-            scales = blocks.abs().amax(1, keepdim=True).clamp_(min=LEAST_SCALE)
-            levels = self._whole((blocks / scales).mul_(LEVELS).flatten()[: len(v)], piece)
-            return torch.cat([as_bytes(scales / LEVELS), as_bytes(levels.to(torch.int8))])
-        limits = torch.finfo(self.dtype)
-        spacing = _power_of_two_below(v).clamp_(max(limits.tiny, LEAST_SCALE), limits.max).mul_(limits.eps)
-        units = v / spacing
-        lower = units.floor()  # these have too many digits to add a draw to them
-        return as_bytes(self._whole(units.sub_(lower), piece).add_(lower).mul_(spacing).to(self.dtype))
-
-    def _whole(self, v: Tensor, piece: tuple[int, ...]) -> Tensor:
-        """Round to whole numbers, in place."""
         draws = np.random.SFC64([*self.seed, *piece]).random_raw(len(v) // 4 + 1).view(np.uint16)[: len(v)]
-        fractions = torch.from_numpy(draws.astype(np.float32)).add_(0.5)
-        return v.add_(fractions, alpha=1 / DRAW_VALUES).floor_()
+        entries = v.float().numpy()
+        with np.errstate(all="ignore"):
+            return _in_8_bits(entries, draws) if self.dtype == torch.int8 else _in_16_bits(entries, draws, self.dtype)
 
     def decode(self, payload: Tensor, count: int, dtype: torch.dtype) -> Tensor:
         if not len(payload):
             return payload.new_zeros((), dtype=dtype).expand(count)
-        if self.dtype != torch.int8:
-            return payload.view(self.dtype or dtype).to(dtype)
-        scales, levels = payload[:-count].view(torch.float32), payload[-count:].view(torch.int8)
-        return _blocks(levels.to(dtype)).mul_(scales[:, None]).flatten()[:count]
+        if self.dtype is None or self.dtype == dtype:
+            return payload.view(dtype)
+        blocks = torch.from_numpy(_empty_blocks(count))
+        entries = blocks.view(-1)[:count].copy_(payload.view(self.dtype)[-count:])
+        if self.dtype == torch.int8:
+            blocks.mul_(payload[:-count].view(torch.float32)[:, None])
+        return entries.to(dtype)
 
 
 EXACT = Rounding()
 
 
-def _blocks(v: Tensor) -> Tensor:
-    missing = -len(v) % BLOCK
-    return (torch.nn.functional.pad(v, (0, missing)) if missing else v).view(-1, BLOCK)
+def _in_8_bits(v: np.ndarray, draws: np.ndarray) -> Tensor:
+    """The spacing of each block, and then all levels."""
+    blocks = _empty_blocks(len(v))
+    entries = np.abs(v, out=blocks.ravel()[: len(v)])
+    scales = torch.from_numpy(blocks).amax(1, keepdim=True).clamp_(min=LEAST_SCALE)
+    entries[:] = v
+    torch.from_numpy(blocks).div_(scales)
+    levels = _round(entries, LEVELS, draws).astype(np.int8)
+    return torch.from_numpy(np.concatenate([as_bytes(scales / LEVELS).numpy(), levels.view(np.uint8)]))
+
+
+def _in_16_bits(v: np.ndarray, draws: np.ndarray, dtype: torch.dtype) -> Tensor:
+    limits = torch.finfo(dtype)
+    powers = (v.view(np.int32) & EXPONENT).view(np.float32)
+    powers.clip(max(limits.tiny, LEAST_SCALE), limits.max, out=powers)
+    entries = _round(v / powers, 1 / limits.eps, draws)
+    entries *= limits.eps
+    entries *= powers
+    return as_bytes(torch.from_numpy(draws).view(dtype).copy_(torch.from_numpy(entries)))
+
+
+def _round(v: np.ndarray, factor: float, draws: np.ndarray) -> np.ndarray:
+    """Overwrite v with one of the two whole numbers around ``factor*v``."""
+    v *= factor * DRAW_VALUES
+    v += draws
+    v *= 1 / DRAW_VALUES
+    return np.floor(v, out=v)
+
+
+def _empty_blocks(count: int) -> np.ndarray:
+    """Room for so many entries, and zeros after them."""
+    entries = np.empty(count + -count % BLOCK, np.float32)
+    entries[count:] = 0
+    return entries.reshape(-1, BLOCK)
