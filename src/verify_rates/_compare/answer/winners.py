@@ -46,8 +46,8 @@ def summarise(sweeps: Sequence[Sweep]) -> str:
         networks = points_by_network(sweeps, groups)
         first_study = groups[0][0]
         describe_winners = _describe_winners if first_study.is_measured else _describe_predicted_winners
-        doubts = list_doubts(itertools.chain(*groups))
-        sentences = doubts or [*describe_winners(sweeps, groups), *_describe_unused_ideas(sweeps, groups)]
+        sentences = list_doubts(itertools.chain(*groups)) or list(describe_winners(sweeps, groups))
+        sentences += _describe_unused_ideas(sweeps, groups)
         sentences += [*_describe_predictions(networks), *_describe_worst_cases(groups[0], networks)]
         parts.append([f"{first_study.problem} ({problem_class(first_study)}):", *map(wrap_item, sentences)])
     if any(study.basis is not Basis.RUNS for study in studies):  # some method has a bound

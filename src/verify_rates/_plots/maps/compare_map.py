@@ -195,6 +195,7 @@ def _fill_with_winners(axes: Axes, panel: Panel, place: int, corner: tuple[int, 
 
 def _name_winners(axes: Axes, rows: Sequence[Sequence[Panel]]) -> None:
     pairs = list(zip(rows[0][0].studies, COLOURS, strict=False))
-    if len(pairs) > 1 and not all(row[0].doubts for row in rows):
+    if len(pairs) > 1:
+        title = "not ranked" if all(row[0].doubts for row in rows) else "fastest"
         keys = [Patch(color=colour, alpha=TINT, lw=0, label=no_formula(study.title)) for study, colour in pairs]
-        canvas.legend(axes, handles=keys, loc="outside right center", title="fastest", title_fontsize=7, handlelength=1)
+        canvas.legend(axes, handles=keys, loc="outside right center", title=title, title_fontsize=7, handlelength=1)
