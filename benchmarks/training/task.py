@@ -1,52 +1,66 @@
-"""The race's task, network and entrants."""
+"""The race's task: a small transformer predicts the next character of the King James Bible.
+
+The text of 1611 comes from Debian's package bible-kjv.  All that is here was fixed before the first run.
+"""
 
 from __future__ import annotations
 
-from typing import NamedTuple
+import re
+from functools import cache
 
 import torch
-from adam_steps import BETA_2, delayed_topk_adam, powersgd_adam
-from network import Link
-from sklearn.datasets import load_digits
+from network import Link, shell
 from torch import Tensor, nn
 
-from verify_rates.solvers.method import Method
+LINK = Link(latency=0.02, bandwidth=20e6)
+HOSTS = 2
+BUDGET = 30  # seconds of training
+BATCH, CONTEXT = 8, 32  # sequences, and the characters of each
+WIDTH, LAYERS, HEADS, ALPHABET = 112, 2, 4, 128
+HELD_OUT = 1024  # sequences
+WARM_UP = 0.05  # of the expected steps; afterwards the learning rate is constant
+TUNING_SEED, RACE_SEEDS = 0, (1, 2, 3)
 
-LINK = Link(latency=0.025, bandwidth=4e6)
-HOSTS, SAMPLES_PER_HOST, BATCH = 4, 350, 8
-COMPUTE = 0.02  # seconds to which a sleep fills up each batch, so that the hosts need not compete for cores
-TARGET = 0.15  # held-out cross-entropy
-TOP_K = ["topk:25%", "topk:10%", "topk:3%"]
-LOCAL_STEPS = [4, 8, 16, 32]
-
-
-class Entrant(NamedTuple):
-    """PyTorch's entrants are tuned as step functions, at the prices of gloo."""
-
-    method: str | Method
-    grid: dict[str, list[float] | list[str]]
-    collective: str
-    seeds: int  # of the race; fewer where a run is long
+# The tuning begins in the middle of each grid.
+LEARNING_RATES = tuple(0.004 * 2**k for k in range(-4, 5))
+ACCUMULATIONS = (1, 2, 4, 8, 16, 32, 64)
+PERIODS = (16, 32, 64, 128, 256, 512, 1024)
 
 
-ENTRANTS = {
-    "delayed top-k": Entrant(delayed_topk_adam, {"tau": [1, 2, 4], "compressor": TOP_K}, "direct", 4),
-    "CO2": Entrant("co2_adam", {"H": LOCAL_STEPS, "tau": [1], "alpha": [0.5, 1], "beta": [0, 0.5]}, "direct", 5),
-    "DiLoCo": Entrant("diloco", {"H": LOCAL_STEPS, "tau": [0], "beta": [0.5, 0.9]}, "direct", 5),
-    "DDP": Entrant("adam", {"theta": [BETA_2]}, "gloo", 2),
-    "PowerSGD hook": Entrant(powersgd_adam, {"rank": [2, 4, 8]}, "gloo", 2),
-    "periodic averaging": Entrant("diloco", {"H": LOCAL_STEPS, "tau": [0], "alpha": [1], "beta": [0]}, "gloo", 5),
-}
+class Transformer(nn.Module):
+    def __init__(self) -> None:
+        super().__init__()
+        self.characters = nn.Embedding(ALPHABET, WIDTH)
+        self.positions = nn.Embedding(CONTEXT, WIDTH)
+        self.layers = nn.ModuleList(
+            nn.TransformerEncoderLayer(WIDTH, HEADS, 4 * WIDTH, dropout=0, batch_first=True, norm_first=True)
+            for _ in range(LAYERS)
+        )
+        self.head = nn.Sequential(nn.LayerNorm(WIDTH), nn.Linear(WIDTH, ALPHABET))
+        self.mask = nn.Transformer.generate_square_subsequent_mask(CONTEXT)
+
+    def forward(self, sequences: Tensor) -> Tensor:
+        """Return the cross-entropy of the next character, in nats."""
+        hidden = self.characters(sequences[:, :-1]) + self.positions.weight
+        for layer in self.layers:
+            hidden = layer(hidden, self.mask, is_causal=True)
+        return nn.functional.cross_entropy(self.head(hidden).flatten(0, 1), sequences[:, 1:].flatten())
 
 
-def new_model() -> nn.Module:
-    torch.manual_seed(0)
-    return nn.Sequential(nn.Linear(64, 128), nn.ReLU(), nn.Linear(128, 10))
+WEIGHTS = sum(tensor.numel() for tensor in Transformer().parameters())
 
 
-def digits() -> list[tuple[Tensor, Tensor]]:
-    """An IID share for each host, and last the held-out images."""
-    pixels, labels = map(torch.tensor, load_digits(return_X_y=True))
-    order = torch.randperm(len(labels), generator=torch.Generator().manual_seed(0))
-    parts = order.split([SAMPLES_PER_HOST] * HOSTS + [len(labels) - HOSTS * SAMPLES_PER_HOST])
-    return [(pixels[part].float() / 16, labels[part]) for part in parts]
+@cache
+def read_text() -> tuple[Tensor, Tensor]:
+    """Return the sequences for training and the held-out ones.  No two of them overlap."""
+    verses = re.sub(r"(?m)^\S+ ", "", shell("bible -f gen1:1-rev22:21"))  # without their numbers
+    characters = torch.frombuffer(bytearray(verses, "ascii"), dtype=torch.uint8).long()
+    sequences = characters.unfold(0, CONTEXT + 1, CONTEXT + 1)
+    shuffled = sequences[torch.randperm(len(sequences), generator=torch.Generator().manual_seed(0))]
+    return shuffled[HELD_OUT:], shuffled[:HELD_OUT]
+
+
+def draw_batch(rank: int) -> Tensor:
+    training, _ = read_text()
+    share = training[rank::HOSTS]
+    return share[torch.randint(len(share), (BATCH,))]

@@ -1,80 +1,102 @@
-"""Tune every entrant in simulation, and store what ``compare`` expects of it.
+"""Tune every entrant for the least held-out loss at the end of the budget.
 
-A coarse grid with one seed picks the settings.  ``compare`` then refines the learning rate and the accumulation, and
-times fresh seeds.  Learning rates are constant, so that the time to the target can be read from a curve.
+The runs are those of the race, but on the loopback interface.  Their clock is the price of a round at the CPU time of
+a batch, so the tuning needs no idle machine.  All entrants get the same search, on one seed that the race does not use.
 """
 
 from __future__ import annotations
 
 import math
+import time
 from collections.abc import Iterator
-from itertools import product
+from functools import partial
+from typing import NamedTuple
 
 import numpy as np
-from network import Link, slow_network
+from entrants import DDP, PERIODIC, PLAN, Run, Setting, adam
+from processes import on_ranks
 from results import Row
-from task import BATCH, COMPUTE, ENTRANTS, HOSTS, LINK, TARGET, Entrant, digits, new_model
-from torch import nn
+from task import (
+    ACCUMULATIONS,
+    BUDGET,
+    HOSTS,
+    LEARNING_RATES,
+    LINK,
+    PERIODS,
+    TUNING_SEED,
+    WEIGHTS,
+    Transformer,
+    draw_batch,
+)
 
 import verify_rates as vr
-from verify_rates.solvers.oracle import Oracle
 
-ACCUMULATION = (16, 4, 1)  # large batches have few steps, and cheaply set a time to beat
-LEARNING_RATES = (0.01, 0.03, 0.003)
-LONGEST_SECONDS = 100  # simulated
-RECORD_EVERY = 8  # steps, unless the method has rounds
-FRESH_SEEDS = 8
+TCP_PAYLOAD = 1448 / 1514  # of an Ethernet frame
+NETWORK = {"n": HOSTS, "latency": LINK.latency, "bandwidth": TCP_PAYLOAD * LINK.bandwidth}
+TIMED_STEPS = 200
 
 
-def problem_with(batches: int) -> Oracle:
-    *clients, held_out = digits()
-    return vr.torch_problem(new_model(), nn.CrossEntropyLoss(), clients, batch=batches * BATCH, held_out=held_out)
+class CpuSeconds(NamedTuple):
+    gradient: float
+    update: float
 
 
-def search_grid(entrant: Entrant, link: Link) -> tuple[Row, int]:
-    """The settings and the accumulation that are first at the target.  A run stops when it can no longer win."""
-    best, best_seconds = None, LONGEST_SECONDS
-    for batches in ACCUMULATION:
-        problem = problem_with(batches)
-        cluster = {"n": HOSTS, "compute": batches * COMPUTE, "collective": entrant.collective, **link._asdict()}
-        sizes = {"size": 4 * problem.d, "shapes": problem.tensor_shapes}
-        for values in product(*entrant.grid.values()):
-            settings = dict(zip(entrant.grid, values, strict=True))
-            hyper = dict(settings)
-            compressor, every = hyper.pop("compressor", None), hyper.get("H", RECORD_EVERY)
-            price = vr.timeline(entrant.method, hyper, compressor=compressor, **cluster, **sizes).seconds_per_step
-            for lr in LEARNING_RATES:
-                steps = every * max(1, math.floor(best_seconds / price / every))
-                run = vr.simulate(
-                    entrant.method, problem, hyper | {"lr": lr}, steps=steps, every=every, compressor=compressor
-                )
-                seconds = price * np.where(run.values["held_out_loss"][0] <= TARGET, run.steps, math.inf).min()
-                if seconds < best_seconds:
-                    best, best_seconds = (settings, batches), seconds
-    if best is None:
-        raise RuntimeError(f"no run on the grid {entrant.grid} reaches the target.")
-    return best
+def time_batch() -> CpuSeconds:
+    model = Transformer()
+    optimizer = adam(model, LEARNING_RATES[0])
+    seconds = []
+    for _ in range(TIMED_STEPS):
+        start = time.process_time()
+        optimizer.zero_grad()
+        model(draw_batch(0)).backward()
+        middle = time.process_time()
+        optimizer.step()
+        seconds.append((middle - start, time.process_time() - middle))
+    return CpuSeconds(*np.median(seconds, axis=0).round(4).tolist())
+
+
+def candidates(entrant: str, cpu: CpuSeconds) -> list[Setting]:
+    """Return the entrant's settings, with the learning rate left at 0."""
+
+    def on_gloo(compute: float, dtype: str) -> float:
+        size = f"{WEIGHTS}:{dtype}"
+        return vr.timeline("gd", compute=compute, size=size, collective="gloo", **NETWORK).seconds_per_step
+
+    if entrant == DDP:
+        return [Setting(DDP, 0, on_gloo(B * cpu.gradient + cpu.update, "fp16"), batches=B) for B in ACCUMULATIONS]
+    if entrant == PERIODIC:
+        return [Setting(PERIODIC, 0, on_gloo(H * sum(cpu), "fp32"), H) for H in PERIODS]
+    plan = vr.plan(compute=sum(cpu), size=f"{WEIGHTS}:fp32", **NETWORK)
+    advice = plan.utilisation.advice
+    return [Setting(PLAN, 0, advice.seconds, advice.batches, line=plan.next_step.optimizer)]
+
+
+def final_loss(setting: Setting) -> float:
+    run, clock = Run(setting, TUNING_SEED), [0.0]
+    while clock[-1] < BUDGET:
+        run.take_round()
+        clock.append(clock[-1] + setting.round_seconds)
+    run.finish()
+    (loss,) = run.losses_at([BUDGET], clock)
+    return loss if math.isfinite(loss) else math.inf
+
+
+def search(entrant: str, cpu: CpuSeconds) -> Iterator[Row]:
+    """Try the neighbours of the best point on the grid, until none of them is better."""
+    settings = candidates(entrant, cpu)
+    grid = {(i, j): one._replace(lr=lr) for i, one in enumerate(settings) for j, lr in enumerate(LEARNING_RATES)}
+    losses = {}
+    untried = [(len(settings) // 2, len(LEARNING_RATES) // 2)]
+    while untried:
+        point = untried[0]
+        losses[point] = float(np.mean(on_ranks(partial(final_loss, grid[point]), HOSTS)))
+        yield grid[point]._asdict() | cpu._asdict() | {"loss": losses[point]}
+        i, j = min(losses, key=losses.get)
+        neighbours = (i, j + 1), (i, j - 1), (i + 1, j), (i - 1, j)
+        untried = [other for other in neighbours if other in grid and other not in losses]
 
 
 def tune() -> Iterator[Row]:
-    with slow_network(HOSTS, LINK) as network:
-        link = network.probe()
-    for name, entrant in ENTRANTS.items():
-        settings, batches = search_grid(entrant, link)
-        comparison = vr.compare(
-            [(entrant.method, settings)],
-            problem=problem_with(1),
-            loss=TARGET,
-            schedule="constant",
-            accumulate=sorted({math.ceil(batches / 2), batches, 2 * batches}),
-            compute=COMPUTE,
-            collective=entrant.collective,
-            seeds=FRESH_SEEDS,
-            worst_case=False,
-            jobs=1,
-            **link._asdict(),
-        )
-        point = comparison.studies[0].points[0]
-        choice = {"settings": settings, "lr": point.tuned_gamma, "batches": point.tuned_batches}
-        times = {"steps": point.tuned_steps, "seconds": point.tuned, "interval": (point.tuned_low, point.tuned_high)}
-        yield {"entrant": name} | link._asdict() | choice | times
+    cpu = time_batch()
+    for entrant in (DDP, PERIODIC, PLAN):
+        yield from search(entrant, cpu)
