@@ -59,7 +59,7 @@ class Reordering:
     places : in that order.
     way : it uses the ring, and keeps the workers busy in that order.
     batches_as_given : what the same bits and overlap need in the given order.
-    advised_bits : those of the advice in that order.  If they are the way's, the way is that advice.
+    advised_bits : those of the advice, which uses no ring.
     """
 
     places: tuple[str, ...]

@@ -61,8 +61,7 @@ from verify_rates.theory._planning.step_times import Network
 from verify_rates.theory._planning.utilisation import Utilisation, utilisation
 from verify_rates.theory._timeline.arguments import LinkValue, Size
 from verify_rates.theory._timeline.exchange import spelled
-from verify_rates.theory._timeline.question import USUAL_COLLECTIVE
-from verify_rates.theory._timeline.transports import GLOO, TRANSPORTS
+from verify_rates.theory._timeline.transports import DIRECT, GLOO, TRANSPORTS
 
 with later():  # the network's table does not wait for the prover
     from verify_rates.theory._lyapunov.long_rounds import long_bounds
@@ -137,7 +136,8 @@ def decide(
     mu, sigma2, zeta2_star : these constants by hand, for L = 1 and a distance of 1 at the start.  mu is 0.1 by default.
     over : values to try for H and for tau, the delay in rounds.  By default H takes the powers of 4 up to 256, and
         the least value at which computing hides the link.
-    collective : carries out the averages, by default a ring.  Compressed messages are all-gathered if that is faster.
+    collective : carries out the averages.  The advice is for "direct", the default, or for "gloo", which
+        ``torch_optimizer`` can run.  Any other one, such as "ring", prices only the table and the options.
     methods : further methods, such as your own or "slowmo(beta=0.5)".
     accumulate : the batches B that are averaged for each gradient.  They take B times as long as one, and divide
         sigma2 by B.  By default every method gets its own B, up to 1,024.
@@ -166,7 +166,7 @@ def decide(
         n = len(places.names) if places else None
     task = Task(_convex(problem, n), target)
     tried = batches(accumulate, task.constants.sigma2)
-    network, notes = _network(compute, latency, bandwidth, size, task.problem.n, collective or USUAL_COLLECTIVE, places)
+    network, notes = _network(compute, latency, bandwidth, size, task.problem.n, collective or DIRECT, places)
     joined = [methods] if isinstance(methods, (str, Method)) else methods
     for method in joined:  # one that cannot join is refused before anything is told
         list(joining(method, grid["H"]))

@@ -18,14 +18,14 @@ from textwrap import indent
 from typing import TYPE_CHECKING, NotRequired, TypedDict, Unpack
 
 from verify_rates._support import views
-from verify_rates._support.screen import LINES, Table, fitting, paragraphs, wrapped
+from verify_rates._support.screen import Table, wrapped
 from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._notation.units import FLOAT_BYTES
 from verify_rates.theory._planning.layout import TIME_DIGITS, _rounded, as_html, as_text
 from verify_rates.theory._planning.layout import duration as duration
 from verify_rates.theory._planning.next_step import OUTER_IF_LATE, USUAL_OUTER, NextStep
 from verify_rates.theory._planning.rows import ROUNDED, Compression
-from verify_rates.theory._planning.utilisation import LARGEST_ONLY, Utilisation, in_batches, percent
+from verify_rates.theory._planning.utilisation import Utilisation, in_batches, percent
 from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._timeline.exchange import workers_of_a_region
 from verify_rates.theory._timeline.transports import TRANSPORTS
@@ -39,9 +39,9 @@ SAME_PACE = 9  # digits to which two steps take equally long
 MARK = "*"
 TOP_K_VALUES = "top-k sends {}-bit values, as the model has, and not 32-bit ones."
 PLACES_ARE_WORKERS = f"by default every place is a worker; {Hint.TWO_WORKERS}."
-IN_THE_DETAILS = "The details compare methods by their proved times on convex problems, in about a minute."
+LARGEST_ONLY = "top-10 %"
+IN_THE_DETAILS = "compares methods, in about a minute"
 WITHOUT_NOISE = "the constants are those of logistic regression on breast_cancer, without noise."
-MOST_RIVALS = 5
 NOT_TRIED = f"not tried, as another H or outer step of this method is faster; {Hint.ROUND_LENGTH}"
 COLUMNS = ("method", "inner", "H", "outer step", "compression", "delay", "a step", "guarantee", "step size", "run")
 SETTING = COLUMNS[:6]
@@ -62,7 +62,6 @@ PLAIN_NAMES = {
 BUILT_IN = frozenset(PLAIN_NAMES)  # they join every plan
 WITH_OUTER_OPTIMISER = frozenset({"local_sgd", "diloco", "streaming_diloco", "outer_nesterov", "muloco"})
 UNKNOWN_STEPS = "Nothing here says how many steps a neural network needs"
-CARRIES_OVER = "H suits this optimiser on any model of this size and speed; lr does not carry over"
 
 Inputs = TypedDict(
     "Inputs",
@@ -323,7 +322,7 @@ class Decision(Told):
 
     def __str__(self) -> str:
         """The short answer: the advice for the network, and a ranking on convex problems if that was asked for."""
-        return f"{self._short()}\n{Hint.DETAILS}."
+        return "\n\n".join(map(str, filter(None, [self.utilisation, self._ending()])))
 
     def details(self) -> str:
         """The advice, then the best setting on convex problems, its rivals and all assumptions."""
@@ -336,54 +335,33 @@ class Decision(Told):
             return views.preformatted(str(self))
         more = [Table([*COLUMNS, "B"], [self._marked(o, [*o.cells(), str(o.B)]) for o in self.recommended])]
         details = [*self._blocks(), "", "The best rows of each kind:", *more, *_reasons(self.recommended)]
-        return views.with_details(views.preformatted(self._short()), as_html(details))
+        return views.with_details(views.preformatted(str(self)), as_html(details))
 
     # --- the short answer ---
 
-    def _short(self) -> str:
-        return "\n\n".join(filter(None, [self._of_network, self._of_methods()]))
+    def _ending(self) -> str:
+        """What follows the network's part.  The call that runs the advice comes last."""
+        ranking = self._ranking() if self._shows_methods else ()
+        caveats = (wrapped(caveat, later="  ") for caveat in self._caveats())
+        more = f"{Hint.DETAILS}." if self._shows_methods else f"{Hint.DETAILS} {IN_THE_DETAILS}."
+        return "\n".join([*ranking, *caveats, more, *self._training()])
 
-    @property
-    def _of_network(self) -> str:
-        return str(self.utilisation) if self.utilisation else ""
+    def _training(self) -> Iterator[str]:
+        if self.next_step:
+            batches = self.inputs["B"][0]
+            accumulation = f"average {batches} batches for each step, " if batches > 1 else ""
+            yield f"To train as advised, {accumulation}tune the learning rate lr and use:"
+            yield indent(self.next_step.optimizer, "  ")
 
-    def _of_methods(self) -> str:
-        """It fills the screen below the network's part, and leaves room for an empty line and the last one."""
-        room = LINES - len(self._of_network.splitlines()) - 2
-        if self.next_step and not self._shows_methods:
-            return fitting(map("\n".join, self._endings(self.next_step)), room)
-        caveats = [wrapped(caveat, later="  ") for caveat in self._caveats()]
-        if not self._shows_methods:
-            return "\n".join([*caveats, IN_THE_DETAILS])
-        layouts = (
-            paragraphs(self._ranking(most), caveats, gap=gap)
-            for most, gap in ((MOST_RIVALS, True), *((most, False) for most in range(MOST_RIVALS, -1, -1)))
-        )
-        return fitting(layouts, room)
-
-    def _endings(self, step: NextStep) -> Iterator[list[str]]:
-        """The next step, in ever fewer lines."""
-        caveats = [wrapped(caveat, later="  ") for caveat in (*self._notes(), step.real_prices) if caveat]
-        changes = [wrapped(step.changes, later="  ")] if step.changes else []
-        compare = [*changes, f"{UNKNOWN_STEPS}. Runs on a small one can pick the method:", indent(step.command, "  ")]
-        train = [f"Or train now ({CARRIES_OVER}):", indent(step.optimizer, "  ")]
-        yield [*caveats, *self._on_overlap(), *compare, *train, IN_THE_DETAILS]
-        yield [*caveats, *self._on_overlap(), *compare, *train]
-        yield [*caveats, *compare, *train]
-        if step.changes and step.real_prices:  # both say that real training differs, so one can go
-            yield [*caveats[:-1], *compare, *train]
-        yield [*caveats, *compare]
-
-    def _ranking(self, most: int) -> Iterator[str]:
-        """The answer and the best setting of each other method.  Those that the user has added are dropped last."""
+    def _ranking(self) -> Iterator[str]:
+        """The answer and the best setting of each other method."""
         answer, safest = self.answer, self.safest
         if safest is None or safest.guarantee is None:
             yield wrapped(f"No option has a guarantee here: {answer.why}.")
             yield wrapped(f"The fastest run on a convex problem is that of {answer._in_words(self._message)}.")
             return
         best = {option.method: option for option in reversed(self.recommended) if option.method != answer.method}
-        wanted = sorted(best.values(), key=lambda o: (o.method in BUILT_IN, o.method != "gd", o.guarantee or math.inf))
-        shown = dict.fromkeys([answer, safest, *(o for o in wanted[:most] if o.guarantee or o.method not in BUILT_IN)])
+        shown = dict.fromkeys([answer, safest, *(o for o in best.values() if o.guarantee or o.method not in BUILT_IN)])
         mu, L, sigma2, zeta2, D = map(self._constant, ("mu", "L", "sigma2", "zeta2_star", "D"))
         target = f"{100 * self.inputs['target']:g} %"
         yield wrapped(
@@ -430,10 +408,10 @@ class Decision(Told):
         yield from self._rivals()
         yield ""
         yield from self._assumptions()
-        if step := self.next_step:
-            yield from filter(None, [step.real_prices, step.changes])
-            yield f"To train ({CARRIES_OVER}):"
-            yield f"  {' '.join(step.optimizer.split())}"
+        if self.next_step:
+            yield "Runs on a small neural network can pick the method:"
+            yield from indent(self.next_step.command, "  ").splitlines()
+        yield from self._training()
 
     @property
     def _message(self) -> str:

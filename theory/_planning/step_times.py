@@ -21,10 +21,9 @@ from verify_rates.theory._time_complexity import step_price as prices
 from verify_rates.theory._timeline.arguments import LinkValue, Size
 from verify_rates.theory._timeline.exchange import Link, table, workers_of_a_region
 from verify_rates.theory._timeline.question import AVERAGES, USUAL_COLLECTIVE
-from verify_rates.theory._timeline.symbolic_timeline import entries_of
-from verify_rates.theory._timeline.transports import TRANSPORTS
+from verify_rates.theory._timeline.transports import DIRECT, TRANSPORTS
+from verify_rates.theory._timeline.wire_formats import wire_bits
 
-TWICE_ROUNDED = "direct"  # every number is summed in one place, so that it is rounded only twice
 GATHER = "ring_all_gather"
 DELAYS_IN_A_STRIDE = (8, 4, 2, 1)  # a streamed part is late by such a fraction of the steps between two parts
 
@@ -50,7 +49,7 @@ class Network:
 
     def seconds_per_step(self, row: Row) -> float:
         """In the steady state.  Compressed messages are summed by the collective or all-gathered, whichever is faster.
-        Quantised numbers go by ``_quantised_carrier``.  A real exchange has its own rules for both.
+        A real exchange has its own rules.
 
         >>> from verify_rates.theory._planning.rows import baseline
         >>> Network(compute=1, latency=2, bandwidth=8, size=4, n=2).seconds_per_step(baseline())
@@ -64,7 +63,7 @@ class Network:
 
     def _fastest(self, row: Row) -> tuple[float, str]:
         is_real = self.collective in TRANSPORTS
-        if row.compression.bits and not is_real:
+        if row.compression in self._of_rounded:
             plain = replace(row, compression=Compression.NONE).having(compressed=0)
             return self._of_rounded[row.compression]._fastest(plain)
         short, steps_in_one = _shortened(row)
@@ -80,15 +79,31 @@ class Network:
 
     @cached_property
     def _of_rounded(self) -> dict[Compression, Network]:
-        """The same network with a model that is as long as a rounded one."""
-        d = math.ceil(units.model_bytes(self.size) / units.number_bytes(self.size))
-        sizes = {one: get_compressor(one.compressor(d)).bits(d) / 8 for one in ROUNDED}
-        return {one: replace(self, size=size, collective=self._quantised_carrier) for one, size in sizes.items()}
+        """The same network with a model that is as long as a rounded one, where such numbers are all-reduced."""
+        if self.collective in TRANSPORTS:
+            return {Compression.BITS_8: self.in_bits(8)} if self.collective == DIRECT else {}
+        # A ring would round at every hop.  Regions add their own updates first, as all pairs across them share a link.
+        carrier = self.collective if workers_of_a_region(self.collective) > 1 else DIRECT
+        sizes = {one: get_compressor(one.compressor(self.entries)).bits(self.entries) / 8 for one in ROUNDED}
+        return {one: replace(self, size=size, collective=carrier) for one, size in sizes.items()}
+
+    @cached_property
+    def in_training(self) -> Network:
+        """The same workers and links, with the exchange that ``torch_optimizer`` would use."""
+        if self.collective in TRANSPORTS:
+            bits = wire_bits(self.bits, self.collective)
+            return self if bits == self.bits else self.in_bits(bits)
+        direct = self._priced.replace(collective=self.collective).on_transport(DIRECT)
+        return replace(self, bandwidth=direct.given["bandwidth"], collective=DIRECT)
+
+    def in_bits(self, bits: int) -> Network:
+        """A copy whose model has numbers of this length."""
+        return replace(self, size=units.ModelSize.of(self.entries, bits))
 
     @property
-    def _quantised_carrier(self) -> str:
-        """Regions add their own updates first, since every pair across them would share one link."""
-        return self.collective if workers_of_a_region(self.collective) > 1 else TWICE_ROUNDED
+    def entries(self) -> int:
+        """Of the model."""
+        return math.ceil(units.model_bytes(self.size) / units.number_bytes(self.size))
 
     @property
     def bits(self) -> int:
@@ -106,14 +121,13 @@ class Network:
 
     @cached_property
     def _priced(self) -> prices.Network:
-        entries = math.ceil(units.model_bytes(self.size) / units.number_bytes(self.size))
-        link = {"latency": self.latency, "bandwidth": self.bandwidth}
-        return prices.Network(compute=self.compute, **link, size=units.ModelSize.of(entries, self.bits), n=self.n)
+        size = units.ModelSize.of(self.entries, self.bits)
+        return prices.Network(compute=self.compute, latency=self.latency, bandwidth=self.bandwidth, size=size, n=self.n)
 
     def _timed(self, row: Row, batches: int, collective: str) -> float:
         network = self._priced.replace(
             compute=batches * self.compute,
-            compressor=row.compression.compressor(entries_of(self._priced.given["size"])),
+            compressor=row.compression.compressor(self.entries),
             collective=collective if AVERAGES & set(row.words) else None,
             topology=row.topology,
         )

@@ -3,8 +3,8 @@
 The share is the compute time of a batch over the seconds of a step.  If H local steps take c each and their average
 takes T, that is about ``H c/(H c + T)``.  With *overlap* the workers compute during the transfer, so the share reaches
 1 at about ``H = T/c``: the link is *hidden*.  ``utilisation`` times each kind of message without and with overlap,
-finds the least H for a share of 90 % and of 100 %, and advises one way to exchange.  The advice is for the places in
-the given order; ``_reordering`` says what another order of the ring would gain.
+finds the least H for a share of 90 % and of 100 %, and advises one way to exchange.  The advice is always for the
+exchange of ``torch_optimizer``, so that it can be run.  The table is for the collective that the user has named.
 """
 
 from __future__ import annotations
@@ -30,7 +30,7 @@ from verify_rates.theory._planning.rows import AVERAGING, ROUNDED, Compression, 
 from verify_rates.theory._planning.step_times import Network
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._timeline.exchange import table, workers_of_a_region
-from verify_rates.theory._timeline.transports import TRANSPORTS
+from verify_rates.theory._timeline.transports import DIRECT, TRANSPORTS
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -41,7 +41,6 @@ ALL_THE_TIME = 1 - 1e-9  # up to rounding
 MOST_COLUMNS = 5  # of shares, in the short answer
 MAX_LENGTH = 10**9  # of a round; a search for the least one ends there
 RING = "ring"
-LARGEST_ONLY = "top-10 %"
 MOST_REORDERED = 8  # places; all their rings are tried
 WORTH_REORDERING = 1.25  # gain in the least bandwidth of the ring
 
@@ -110,17 +109,18 @@ class Utilisation:
         is_gain = percent(advice.plain_share) != percent(advice.share)
         yield f"Workers then compute {percent(advice.share)} of the time{plain * is_gain}."
         if self.reordering:
-            yield _gain_in_words(self.reordering, advice)
+            yield _gain_in_words(self.reordering)
 
     def _short_table(self) -> str:
-        """It leaves out columns of shares until it fits the screen."""
+        """It has the numbers that save time, and leaves out columns of shares until it fits the screen."""
+        pairs = [pair for pair in self._pairs() if pair[0].message != Compression.TOP_K]
+        pairs[1:] = [pair for longer, pair in pairwise(pairs) if pair[0].shares > longer[0].shares]
         for stride in range(math.ceil(len(self.lengths) / MOST_COLUMNS), len(self.lengths) + 1):
             rows = []
-            for waiting, overlapping in self._pairs():
+            for waiting, overlapping in pairs:
                 message, *shares, _, _ = _cells(waiting, overlapping)
-                sent = LARGEST_ONLY if message == Compression.TOP_K else f"in {message}"
                 hidden = in_batches(overlapping.hidden_from) if overlapping.hidden_from else "never"
-                rows.append([sent, *shares[::stride], hidden])
+                rows.append([f"in {message}", *shares[::stride], hidden])
             text = str(Table(["exchange every", *map(in_batches, self.lengths[::stride]), "100 % from"], rows))
             if max(map(len, text.splitlines())) <= COLUMNS:
                 break
@@ -152,15 +152,11 @@ def every(batches: int) -> str:
     return "after every batch" if batches == 1 else f"every {in_batches(batches)}"
 
 
-def _gain_in_words(reordering: Reordering, advice: Advice) -> str:
-    way, bits = reordering.way, reordering.advised_bits
+def _gain_in_words(reordering: Reordering) -> str:
+    way = reordering.way
     how = f"in {way.bits} bits{'' if way.overlaps else ' without overlap'}"
     gain = f"{how} {every(way.batches)} instead of every {reordering.batches_as_given:,}"
-    if bits == way.bits:
-        verdict = "and that would then be the advice"
-    else:
-        verdict = f"but {bits} bits would {'still' if bits == advice.bits else 'then'} be advised"
-    return f"Reordering the ring of sites as {', '.join(reordering.places)} would let you exchange {gain}, {verdict}."
+    return f"In the order {', '.join(reordering.places)}, a ring could exchange {gain}."
 
 
 def _cells(waiting: Exchange, overlapping: Exchange) -> list[str]:
@@ -201,7 +197,9 @@ def utilisation(
         for overlaps in (False, True)
         for message, carried in messages.items()
     )
-    ways = _ways(network, may_overlap, least_batches)
+    if network.in_training is not network:
+        messages = _messages(network.in_training)
+    ways = _ways(messages, may_overlap, least_batches)
     shares = Utilisation(tuple(lengths), exchanges, scope=_scope(network, places), ways=ways)
     if (way := mildest(ways)) is None:
         return shares
@@ -210,7 +208,7 @@ def utilisation(
     seconds = {one: _seconds(*messages[f"{one.bits} bits"], one.overlaps, one.batches) for one in changes}
     stages = tuple(Stage(one, min(1.0, network.compute / step)) for one, step in seconds.items())
     advice = Advice(way.batches, way.batches * seconds[way], way.bits, way.overlaps, stages[-1].share, stages[0].share)
-    reordering = _reordering(network, places, ways, partial(_ways, may_overlap=may_overlap, least=least_batches))
+    reordering = _reordering(network, places, way, least_batches)
     return replace(shares, advice=advice, stages=stages, reordering=reordering)
 
 
@@ -219,41 +217,44 @@ def _messages(network: Network) -> dict[str, Carried]:
     shorter = [one for one in ROUNDED if (one.bits or 0) < network.bits]
     messages = {f"{network.bits} bits": (network, Compression.NONE)}
     if network.bits > HALF:
-        halved = replace(network, size=units.model_bytes(network.size) * HALF / network.bits)
-        messages[f"{HALF} bits"] = halved, Compression.NONE
+        messages[f"{HALF} bits"] = network.in_bits(HALF), Compression.NONE
     return messages | {str(one): (network, one) for one in (*shorter, Compression.TOP_K)}
 
 
-def _ways(network: Network, may_overlap: bool, least: int) -> tuple[Way, ...]:
+def _ways(messages: dict[str, Carried], may_overlap: bool, least: int) -> tuple[Way, ...]:
     """Their batches are multiples of ``least``.  Top-k is left out, as its cost in steps depends most on the model."""
-    ways = []
-    for message, carried in _messages(network).items():
+    ways: list[Way] = []
+    for message, carried in messages.items():
         if message == Compression.TOP_K:
             continue
         for overlaps in (False, True) if may_overlap else (False,):
-            exchange = _exchange(message, *carried, overlaps, ())
-            if busy_from := exchange.hidden_from if overlaps else exchange.mostly_from:
-                ways.append(Way(int(message.removesuffix(" bits")), overlaps, least * math.ceil(busy_from / least)))
+            batches = _busy_from(*carried, overlaps, least)
+            # Among many workers, gathering 4 bits takes longer than an all-reduce in 8.
+            if batches and all(batches <= way.batches for way in ways if way.overlaps == overlaps):
+                ways.append(Way(int(message.removesuffix(" bits")), overlaps, batches))
     return tuple(ways)
 
 
-def _reordering(
-    network: Network, places: Sequence[str], ways: Sequence[Way], ways_on: Callable[[Network], Sequence[Way]]
-) -> Reordering | None:
-    """The gain of the widest ring: for its advice if that uses the ring, and else for the fewest bits that do."""
+def _busy_from(network: Network, compression: Compression, overlaps: bool, least: int) -> int | None:
+    """The shortest round that keeps the workers busy, among the multiples of ``least`` batches."""
+    exchange = _exchange("", network, compression, overlaps, ())
+    batches = exchange.hidden_from if overlaps else exchange.mostly_from
+    return batches and least * math.ceil(batches / least)
+
+
+def _reordering(network: Network, places: Sequence[str], advised: Way, least: int) -> Reordering | None:
+    """The gain of the widest ring, for the advised bits or else for the fewest that go round a ring."""
     order = _widest_ring(network) if places else None
     if order is None:
         return None
     among = np.ix_(order, order)
     latency, bandwidth = (values[among] for values in _link_tables(network))
-    reordered = ways_on(replace(network, latency=latency, bandwidth=bandwidth))
-    if (advised := mildest(reordered)) is None:
+    bits = max(advised.bits, min(HALF, network.bits))
+    rings = network, replace(network, latency=latency, bandwidth=bandwidth)
+    before, after = (_busy_from(ring.in_bits(bits), Compression.NONE, advised.overlaps, least) for ring in rings)
+    if before is None or after is None or after >= before:
         return None
-    kind = max(advised.bits, min(HALF, network.bits)), advised.overlaps
-    before, after = ({(way.bits, way.overlaps): way for way in some}.get(kind) for some in (ways, reordered))
-    if before is None or after is None or after.batches >= before.batches:
-        return None
-    return Reordering(tuple(places[k] for k in order), after, before.batches, advised.bits)
+    return Reordering(tuple(places[k] for k in order), Way(bits, advised.overlaps, after), before, advised.bits)
 
 
 def _widest_ring(network: Network) -> tuple[int, ...] | None:
@@ -306,14 +307,11 @@ def _how_averaged(network: Network) -> str:
     """A table of links could suggest that a worker sends on all of its links at once."""
     in_turn = ", and a worker sends on one link at a time" * isinstance(network.bandwidth, np.ndarray | list | tuple)
     if network.collective in TRANSPORTS:
-        limit = f" Compression saves time there only below {200 / network.n:.3g} % of the bytes." * (network.n > 2)
-        return f"Updates go by {TRANSPORTS[network.collective]}{in_turn}.{limit}"
+        return f"Updates go by {TRANSPORTS[network.collective]}{in_turn}."
+    advice = f"The advice is for {TRANSPORTS[DIRECT]}{in_turn}. Only the plan's table"
     if (region := workers_of_a_region(network.collective)) > 1:
-        return f"Each region of {region} workers adds its updates first, and has one such link."
-    way = "go round a ring" if network.collective == RING else f"use the collective {network.collective}"
-    rounded = " and ".join(f"{one.bits}-bit" for one in ROUNDED if (one.bits or 0) < network.bits)
-    exception = f", but {rounded} ones are all-reduced between all pairs{in_turn}" if rounded else ""
-    return f"Updates {way}{exception}."
+        return f"Each region of {region} workers has one such link. {advice} lets a region add its updates first."
+    return f"{advice} uses the collective {network.collective}, with an all-to-all for quantised updates."
 
 
 def _rate(bandwidth: float) -> str:

@@ -71,6 +71,7 @@ from verify_rates.theory._timeline.tasks.rounds import Task, periodic_tasks
 from verify_rates.theory._timeline.tasks.simulate import Cost
 from verify_rates.theory._timeline.tasks.transfers import CROSS, Transfer
 from verify_rates.theory._timeline.transports import GLOO, GLOO_THREADS, TRANSPORTS, Duration, Transport
+from verify_rates.theory._timeline.wire_formats import OTHER_BITS, sent_bits, unrounded_bits
 
 with later():  # they need NetworkX or SymPy
     from verify_rates.solvers._models import compressor_on, method_on
@@ -91,7 +92,7 @@ MOST_BUCKETS = 10_000
 _BACKWARD = 2 / 3  # the usual share of the backward pass in a gradient's time
 ONE = Fraction(1)
 FULL = 1 - 1e-12  # of a whole vector, up to rounding
-USUAL_COLLECTIVE = "ring"  # of a plan, and of a time line among given workers
+USUAL_COLLECTIVE = "ring"  # of a time line among given workers
 SENDS = {"compress", "masked"}  # the words that make messages
 # The words that a collective carries out.
 AVERAGES = {"mean", "mean_sent", "gathered", "low_rank_mean", "total", "tree_mean", "factor_mean"}
@@ -108,27 +109,29 @@ class Costs:
     message_bits: float
     dense_bits: float
     blocking: bool
-    values_bits: int | None = None  # bits of a message without indices
+    values_bits: float | None = None  # bits of a message without indices
     exchange: Exchange | None = None  # the collective, if an average is one task
     local: Link | None = None  # within a node
     links: tuple[tuple[Link, ...], ...] | None = (
         None  # from row to column; ``latency`` and ``bandwidth`` are then the worst
     )
-    width: int = 8 * FLOAT_BYTES  # bits of one number of the model
+    width: float = 8 * FLOAT_BYTES  # bits of one number of the model
     sums_grow: bool = False  # whether a sum of messages is as long as all of them, up to a whole vector
     replies: tuple[tuple[Load, int], ...] = ()  # bits an entry that a server returns in place of these loads' sums
     complete: int = 0  # the summands of a sum that a reply replaces
     transport: Transport | None = None
+    exact_bits: float = 0  # on a transport, those of a whole vector that is not rounded
 
     def transported(self, load: Load, arrives: bool) -> list[Duration]:
         """A transport holds the link, or delivers an average, for the longest of these times; none without one."""
         if self.transport is None or load.share is not None:
             return []
-        return (self.transport.arrival if arrives else self.transport.hold)(load, self.bits(load), self.dense_bits)
+        return (self.transport.arrival if arrives else self.transport.hold)(load, self.bits(load), self.exact_bits)
 
     def bits(self, load: Load) -> float:
         """What a load puts on its link."""
-        bits = load.bits(self.message_bits, self.dense_bits, self.values_bits, self.width)
+        dense = self.exact_bits if self.transport and load.is_packed else self.dense_bits
+        bits = load.bits(self.message_bits, dense, self.values_bits, self.width)
         return bits if load.summands == 1 else bits * self.growth(load)
 
     def grows(self, load: Load) -> bool:
@@ -143,7 +146,7 @@ class Costs:
         longest = Fraction(self.dense_bits)
         reply = dict(self.replies).get(load.whole._replace(summands=1))
         if reply is not None and load.summands == self.complete:
-            longest *= min(ONE, Fraction(reply, self.width))
+            longest *= min(ONE, reply / Fraction(self.width))
         return max(ONE, min(Fraction(load.summands), longest / Fraction(message)))
 
     def exchange_of(self, load: Load) -> Exchange:
@@ -197,7 +200,7 @@ class Question:
     carried : the collective that carries out the averages, where one was named.
     notes : how the sizes and the link were read.
     n : the number of workers, if it was given.
-    unpacked_bits : those of a message, if a transport sends whole vectors in its place.
+    unpacked_bits : those of a message, if whole vectors are no slower on its transport.
     """
 
     method: Method
@@ -260,7 +263,7 @@ class Question:
 
     def _is_gathered(self, load: Load) -> bool:
         c = self.costs
-        return c.transport is not None and c.transport.gathers(load, c.bits(load), c.dense_bits)
+        return c.transport is not None and c.transport.gathers(load, c.bits(load), c.exact_bits)
 
     def lost_compression(self) -> str:
         """A sentence if the average of short messages takes as long as that of whole vectors."""
@@ -483,6 +486,7 @@ def _carried_out(q: Question, kind: str, n: int | None, topology: TopologySpec, 
 
 def _transported(q: Question, name: str, n: int | None) -> Question:
     """Let a transport carry out the averages and the mixing."""
+    q = _on_the_wire(q, name)
     costs, averages = q.costs, not AVERAGES.isdisjoint(q.words)
     if averages and n is None:
         raise UsageError(f"the time of {name} depends on the number of workers; give n.")
@@ -491,12 +495,33 @@ def _transported(q: Question, name: str, n: int | None) -> Question:
         q = replace(q, carried=Exchange(name, transport.n, blocking=costs.blocking))
     only_adds = averages and {"gossip", "tree_mean", "mean_sent", "gathered"}.isdisjoint(q.words)
     if only_adds and not transport.packs(costs.message_bits, costs.dense_bits):
-        if "compress" in q.words and costs.message_bits != costs.dense_bits:
+        if "compress" in q.words and costs.message_bits != costs.exact_bits:
             q = replace(q, unpacked_bits=costs.message_bits)
-        costs = replace(costs, message_bits=costs.dense_bits)
+        if not transport.packs(costs.message_bits, costs.exact_bits):
+            costs = replace(costs, message_bits=costs.exact_bits)
     workers = q.workers._replace(are_peers=True, lanes=GLOO_THREADS if name == GLOO else 0)
     q = replace(q, workers=workers, costs=replace(costs, transport=transport, sums_grow=False))
     return q.by_transfers() if costs.links else q
+
+
+def _on_the_wire(q: Question, name: str) -> Question:
+    """Give whole vectors and masks the bits with which ``torch_optimizer`` sends them."""
+    c, bits = q.costs, round(q.costs.width)
+    width, entries = sent_bits(q.method, q.hyper, bits, name), c.dense_bits / bits
+    if unrounded_bits(bits) == bits:
+        return replace(q, costs=replace(c, exact_bits=c.dense_bits))
+    exact = entries * unrounded_bits(bits)
+    is_whole = c.message_bits == c.dense_bits and not c.sums_grow  # there is no compressor
+    costs = replace(
+        c,
+        width=width,
+        dense_bits=entries * width,
+        exact_bits=exact,
+        message_bits=exact if is_whole else c.message_bits,
+        values_bits=(c.values_bits or c.message_bits) * width / bits,
+    )
+    notes = (OTHER_BITS.format(float(width)),) if width != bits else ()
+    return replace(q, costs=costs, notes=(*q.notes, *notes))
 
 
 def _one_task(q: Question) -> bool:
@@ -754,7 +779,7 @@ def _message(
     d = int(dense / model_bits)
     chosen = get_compressor(compressor_on(tensors, compressor, d) if tensors else compressor, d)
     width = model_bits if value_bits is None else whole(value_bits, "value_bits")
-    has_full_values = is_packed and value_bits is None and chosen.name != "identity"  # as torch_optimizer packs them
+    has_full_values = is_packed and value_bits is None  # as torch_optimizer packs them
     bits = message_bits(chosen, d, FLOAT_BITS if has_full_values else width)
     if bits is None:
         raise UsageError(f"the bits of {chosen.name} depend on the data; give bytes_share instead.")

@@ -137,7 +137,7 @@ def _largest_share(question: Question, round: LetteredRound, least_share: Fracti
     ]
     if not (question.carried and costs.transport and sizes):
         return 1
-    most = 2 * costs.dense_bits / (costs.transport.n * max(sizes)) * least_share
+    most = 2 * costs.exact_bits / (costs.transport.n * max(sizes)) * least_share
     return min(1, round_towards(float(most) * (1 - 1e-9), 3, ROUND_FLOOR))  # the border itself is on the other side
 
 

@@ -36,6 +36,7 @@ from verify_rates.theory._timeline.tasks.message_sizes import (
 from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
 from verify_rates.theory._timeline.tasks.rounds import periodic_tasks
 from verify_rates.theory._timeline.transports import TRANSPORTS, Transport
+from verify_rates.theory._timeline.wire_formats import OTHER_BITS, sent_bits, unrounded_bits
 
 with later():
     from scipy.stats import binom
@@ -146,7 +147,7 @@ def traffic(
     d, n : dimension and number of workers.
     compressor : text or object, or ``{"uplink": ..., "downlink": ...}``; by default nothing is compressed.
     topology : needed for gossip.
-    dtype_bits : bits of one number of a dense vector.
+    dtype_bits : bits of one number of a dense vector.  With a collective, 16 and 8 stand for ``wire_dtype``.
     value_bits : bits of a number that a compressor keeps; by default ``dtype_bits``.
     sampled : every step draws so many workers, as in :func:`verify_rates.simulate`.  All workers receive the result.
     shapes : those of the model's tensors, with d entries in all.  PowerSGD and DeMo then compress each tensor.
@@ -186,8 +187,8 @@ def traffic(
     width = dtype_bits if value_bits is None else whole(value_bits, "value_bits")
     links = cast("TwoWay[CompressorSpec] | None", _of_each_link(compressor, d))
     message, values, made = message_of(links.uplink if links else compressor, d, words, dtype_bits, width)
-    if collective and made and made.name != "identity" and value_bits is None:  # packed values always have 32 bits
-        message = made.bits(d)
+    if collective and value_bits is None:  # a message is never rounded
+        message = made.bits(d) if made and made.name != "identity" else d * unrounded_bits(dtype_bits)
     broadcast = message
     if links:
         require_downlink(method, h)
@@ -207,14 +208,24 @@ def traffic(
     counted = _summed(method, steps, sent, message, broadcast, values, dtype_bits, d, degree, n, made, notes, sampled)
     if not collective or counted.depends_on_data:
         return counted
-    transport, dense, total = Transport(collective, n), dtype_bits * d, 0.0
-    for one in sent:
-        bits = one.load.bits(message or dense, dense, values, dtype_bits)
-        copies = one.times * transport.copies(one.load, bits, dense) if one.word == "mean" else one.copies(degree)
-        total += bits * copies
+    on_wire = float(sent_bits(method, h, dtype_bits, collective))
+    sizes = Sizes(d, message, values, dtype_bits, on_wire)
+    total = sum(one.to_peers(Transport(collective, n), sizes, degree) for one in sent)
+    if on_wire != dtype_bits:
+        counted = replace(counted, notes=(*notes, OTHER_BITS.format(on_wire)))
     formula = f"{counted.formula.splitlines()[0]}\nby {TRANSPORTS[collective]}: {AMONG_PEERS}."
     counted = replace(counted, up_per_round=total, down_per_round=total, rule=AMONG_PEERS, formula=formula)
     return replace(counted, up_per_step=total / steps, down_per_step=total / steps)
+
+
+class Sizes(NamedTuple):
+    """The entries of a vector, and the bits of what is sent."""
+
+    d: int
+    message: float | None
+    values: float | None  # of a message without indices
+    number: int  # as the model's size names it
+    on_wire: float  # of such a number on a real exchange
 
 
 class Sent(NamedTuple):
@@ -241,6 +252,16 @@ class Sent(NamedTuple):
         A gossip sends one to each neighbour; a broadcast comes from the server.
         """
         return self.times * self.load.chance * {"gossip": degree, "broadcast": 0.0}.get(self.word, 1.0)
+
+    def to_peers(self, transport: Transport, sizes: Sizes, degree: float) -> float:
+        """The expected bits that a worker sends to all others."""
+        exact = sizes.d * unrounded_bits(sizes.number)
+        dense = exact if self.load.is_packed else sizes.d * sizes.on_wire
+        values = sizes.values and sizes.values * sizes.on_wire / sizes.number
+        bits = self.load.bits(sizes.message or exact, dense, values, sizes.on_wire)
+        if self.word == "mean":
+            return bits * (self.times * transport.copies(self.load, bits, exact))
+        return bits * self.copies(degree)
 
 
 def sent_by(method: Method, h: Hyper, words: tuple[str, ...], workers: Workers = ALONE) -> list[Sent]:

@@ -116,16 +116,15 @@ def summarise(
         raise UsageError("one worker uses no network; leave out the latency and the bandwidth.")
     one_way = float(units.seconds(_measured(latency, "latency"), "latency"))
     rate = float(units.bits_per_second(_measured(bandwidth, "bandwidth"), "bandwidth"))
-    # A time line counts in float32, so longer or shorter numbers act as another bandwidth.
-    number_bytes = (parameters.dtype if code else settings.wire_dtype or parameters.dtype).itemsize
     network = step_price.Network(
         compute=(totals.seconds - totals.waiting) / totals.gradients,
         latency=one_way,
-        bandwidth=rate * 4 / number_bytes,
-        size=4 * parameters.d,
+        bandwidth=rate,
+        size=units.ModelSize.of(parameters.d, 8 * (settings.wire_dtype or parameters.dtype).itemsize),
         shapes=parameters.shapes or None,
         n=worker.operations.n,
         compressor=code.compressor if code else None,
+        value_bits=64 if code and parameters.dtype.itemsize == 8 else None,
         topology=settings.topology,
         collective=settings.collective,
     )

@@ -39,27 +39,25 @@ def test_a_ring_that_avoids_the_thinnest_link_is_left_alone():
     assert "The links carry at least 8 Gbit/s, with a latency of at most 10 ms." in among_four().scope
     avoided = among_four((0, 2, 2e9))
     assert "The lowest bandwidth is 2 Gbit/s, from A to C." in avoided.scope
-    assert avoided.scope.endswith("between all pairs, and a worker sends on one link at a time.")
-    assert avoided.reordering is None and "Reordering" not in str(avoided)
+    assert "a worker sends on one link at a time." in avoided.scope
+    assert avoided.reordering is None and "In the order" not in str(avoided)
 
 
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("usual", "gain"),
     [
-        (8e9, "every 9 batches instead of every 135, and that would then be the advice."),
-        (1e9, "every 68 batches instead of every 135, but 4 bits would still be advised."),
+        (8e9, "every 9 batches instead of every 135."),
+        (1e9, "every 68 batches instead of every 135."),
     ],
 )
 def test_the_advice_says_what_a_better_ring_would_gain(usual, gain):
     """A ring of four sends 1.5 times the 112 Gbit of the model over each link, and a batch takes 2.5 s."""
     given, reordered = (among_four((1, 2, 5e8), usual=usual, order=order) for order in ((0, 1, 2, 3), (0, 1, 3, 2)))
     advice, _, _ = str(given).partition("\n\n")
-    assert words(advice).endswith(
-        f"Reordering the ring of sites as A, B, D, C would let you exchange in 16 bits {gain}"
-    )
-    assert "in A, B, C and D" in given.scope and given.advice.bits < 16
-    assert given.reordering.way in reordered.ways
+    assert words(advice).endswith(f"In the order A, B, D, C, a ring could exchange in 16 bits {gain}")
+    assert "in A, B, C and D" in given.scope
+    assert given.reordering.way.batches == reordered.exchanges[4].hidden_from
     assert given.reordering.advised_bits == reordered.advice.bits
     assert reordered.reordering is None
 
@@ -67,7 +65,7 @@ def test_the_advice_says_what_a_better_ring_would_gain(usual, gain):
 @pytest.mark.slow
 def test_a_better_ring_obeys_the_question():
     given = among_four((1, 2, 5e8), may_overlap=False, least_batches=16)
-    assert "in 16 bits without overlap every 80 batches instead of every 1,216," in words(given)
+    assert "in 16 bits without overlap every 80 batches instead of every 1,216." in words(given)
 
 
 @pytest.mark.slow
@@ -78,13 +76,13 @@ def test_the_picture_shows_the_advice_and_its_alternatives():
     assert words(given.scope) in words(figure.get_supxlabel())
     stages, intervals = ([bar.get_width() for bar in axes.patches] for axes in figure.axes)
     H = given.advice.batches
-    assert stages[0] == pytest.approx(given.exchanges[0].shares[0])
+    assert stages[0] == pytest.approx(given.advice.plain_share)
     assert stages[1] == pytest.approx(H / (H - 1 + 1 / stages[0]))
     assert stages[1] < stages[2] < stages[3] == pytest.approx(1)
-    assert intervals == [*(one.hidden_from for one in given.exchanges[4:7]), 68]
+    assert intervals == [*(way.batches for way in given.ways if way.overlaps), 68]
     for axes in figure.axes:
         (advised,) = (label.get_text() for label in axes.get_yticklabels() if "Advice" in label.get_text())
-        assert advised.endswith("4 bits, overlap")
+        assert advised.endswith("8 bits, overlap")
 
 
 @pytest.mark.exhaustive
@@ -110,7 +108,11 @@ def shares(latency, bandwidth, **more):
         ("10us", "800Gbit/s", "Exchange updates after every batch (2.71 s), in 16 bits, and wait for them to arrive."),
         ("1ms", "100Gbit/s", "Exchange updates every 7 batches (19.2 s), in 16 bits, and wait for them to arrive."),
         ("80ms", "2Gbit/s", "Exchange updates every 18 batches (45 s), in 8 bits, and keep computing meanwhile."),
-        ("80ms", "100Mbit/s", "Exchange updates every 190 batches (475 s), in 4 bits, and keep computing meanwhile."),
+        (
+            "80ms",
+            "100Mbit/s",
+            "Exchange updates every 347 batches (14.5 min), in 8 bits, and keep computing meanwhile.",
+        ),
     ],
 )
 def test_other_networks_get_other_advice(latency, bandwidth, advice):
@@ -119,12 +121,12 @@ def test_other_networks_get_other_advice(latency, bandwidth, advice):
 
 @pytest.mark.slow
 def test_the_advised_round_is_the_shortest_that_hides_the_link():
-    """The direct collective sends 2 (n - 1)/n of the message, which has 8.5 bits a number, and has two latencies."""
-    exchange = 1.5 * 7e9 * 8.5 / 2e9 + 2 * 0.08
+    """The direct collective sends 2 (n - 1)/n of the message, which has 8.25 bits a number, and has two latencies."""
+    exchange = 1.5 * 7e9 * 8.25 / 2e9 + 2 * 0.08
     advice = shares("80ms", "2Gbit/s").advice
     assert (advice.batches - 1) * 2.5 < exchange <= advice.batches * 2.5
     assert advice.share == pytest.approx(1)
-    assert advice.plain_share == pytest.approx(2.5 / (2.5 + 1.5 * 56 + 6 * 0.08))
+    assert advice.plain_share == pytest.approx(2.5 / (2.5 + 1.5 * 56 + 2 * 0.08))
 
 
 @pytest.mark.slow
@@ -190,10 +192,10 @@ def seconds_per_step(*options):
         (["--network", f"{REGIONS}:Ohio,Tokyo,Frankfurt", "--workers", "8"], ["Ohio", "Tokyo", "Frankfurt"], 8),
     ],
 )
-def test_plan_and_timeline_have_the_same_collective(no_proofs, options, places, n):
+def test_plan_and_timeline_have_the_same_price(no_proofs, options, places, n):
     link = {"places": vr.read_links(REGIONS).among(places)} if places else {"latency": "80ms", "bandwidth": "2Gbit/s"}
     tables = []
-    vr.plan(**link, n=n, size="7B:bf16", compute=2.5, mu=0.5, over={"H": [64]}, early=tables.append)
+    vr.plan(**link, n=n, size="7B:bf16", compute=2.5, mu=0.5, collective="ring", over={"H": [64]}, early=tables.append)
     assert tables[0].exchanges[0].shares == pytest.approx([2.5 / seconds_per_step(*options)])
 
 

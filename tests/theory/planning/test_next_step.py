@@ -1,61 +1,79 @@
-"""A plan ends with a command and a line of Python that work, and whose settings keep the workers busy."""
+"""A plan gives one piece of advice, and its last line runs exactly that."""
 
-import ast
+import math
+import re
 import shlex
+from types import SimpleNamespace
 
 import pytest
 from click.testing import CliRunner
+from screen import assert_fits_a_screen
 
 import verify_rates as vr
 from verify_rates._compare.question.entries import read_entry
-from verify_rates._support.screen import COLUMNS, LINES
 from verify_rates.cli import main
 from verify_rates.cli._commands.compare import compare
+from verify_rates.theory._notation.units import ModelSize
+from verify_rates.theory._planning.layout import duration
 
 pytestmark = pytest.mark.slow
 
 NETWORK = {"latency": "40ms", "bandwidth": "1Gbit/s", "n": 8, "size": "350M:bf16", "compute": 0.6}
 REGIONS = "hierarchical(per_node=4, local_latency=0.1ms, local_bandwidth=25Gbit/s)"
+TABLE = [[0, 1e9, 2e8], [1e9, 0, 5e8], [2e8, 5e8, 0]]
 CASES = {
-    "whole vectors": {},
-    "8 bits help the optimiser": {"n": 3, "bandwidth": "300Mbit/s"},
-    "8 bits do not": {"bandwidth": "400Mbit/s"},
-    "a fast link": {"latency": "1us", "bandwidth": "800Gbit/s"},
+    "plain": {},
+    "two workers": {"n": 2, "size": "350M:fp32"},
+    "regions": {"collective": REGIONS},
+    "table": {"n": 3, "bandwidth": TABLE},
+    "ring on a table": {"n": 3, "bandwidth": TABLE, "collective": "ring"},
+    "tree": {"collective": "tree"},
+    "gloo": {"n": 2, "collective": "gloo", "latency": "1ms"},
+    "a model of 8 bits on gloo": {"n": 3, "collective": "gloo", "size": "350M:int8"},
+    "accumulation": {"accumulate": 4},
+    "no overlap": {"n": 4, "over": {"tau": [0]}},
+    "one step a round": {"accumulate": 256, "over": {"tau": [0]}},
 }
+HEADLINE = r"Exchange updates (?:after every batch|every ([\d,]+) batches) \((.*)\), in (\d+) bits, and (keep|wait)"
 
 
-def arguments_of(line):
-    call = ast.parse(line.replace(": lr", ": 0.01").replace("torch.bfloat16", "'bfloat16'"), mode="eval").body
-    method, _, hyper = call.args
-    return method.value, ast.literal_eval(hyper), {keyword.arg: keyword.value.value for keyword in call.keywords}
+def run_last_line(text):
+    """Return the method, the hyper-parameters and the options that it gives to the optimiser."""
+    names = {
+        "vr": SimpleNamespace(torch_optimizer=lambda method, _, hyper, **options: (method, hyper, options)),
+        "torch": SimpleNamespace(int8=8, bfloat16=16),
+        "model": SimpleNamespace(parameters=list),
+        "lr": 0.01,
+    }
+    return eval(text[text.index("vr.torch_optimizer(") :], names)
 
 
+@pytest.mark.exhaustive(in_ci=[*(f"0.1-{name}" for name in CASES), "600-two workers", "0.6-plain"])
 @pytest.mark.parametrize("changes", CASES.values(), ids=CASES)
-def test_the_next_step_is_accepted_and_keeps_the_workers_busy(changes):
-    torch = pytest.importorskip("torch")
-    plan = vr.plan(**NETWORK | changes)
-    lines = str(plan).splitlines()
-    assert len(lines) <= LINES and max(map(len, lines)) <= COLUMNS
-    assert "verify-rates compare" in str(plan) and "lr does not carry over" in str(plan)
+@pytest.mark.parametrize("compute", [0.01, 0.1, 0.6, 10, 600])
+def test_the_last_line_has_the_round_the_bits_and_the_price_of_the_first(compute, changes):
+    asked = NETWORK | {"compute": compute} | changes
+    plan = vr.plan(**asked)
+    assert_fits_a_screen(str(plan))
+    batches, price, bits, meanwhile = re.match(HEADLINE, str(plan)).groups(default="1")
+    method, hyper, options = run_last_line(str(plan))
+    H, B, wire_bits = hyper.get("H", 1), asked.get("accumulate", 1), options.pop("wire_dtype", 32)
+    assert f"{H * B:,}" == batches and hyper.get("tau", 0) == (meanwhile == "keep")
+    assert options.get("compressor", f"rounded:{wire_bits}") == f"rounded:{bits}"
 
-    method, hyper, options = arguments_of(plan.next_step.optimizer)
-    compressor = options.get("compressor")
-    assert bool(compressor) == (changes.get("n") == 3) == ("wire_dtype" not in options)
-    assert (
-        ("has no 8-bit all-reduce" in str(plan)) == bool(plan.next_step.changes) == (plan.utilisation.advice.bits == 8)
-    )
-    line = vr.timeline(method, hyper, compressor=compressor, collective="direct", **NETWORK | changes)
-    assert line.seconds_per_step == pytest.approx(0.6, rel=1e-9 if hyper.get("tau") else 0.1)
-    x = torch.ones(4, requires_grad=True)
-    optimizer = vr.torch_optimizer(method, [x], hyper, compressor=compressor)
-    (x @ x).backward()
-    optimizer.step()
-    assert x.max() < 1
+    network = {name: asked[name] for name in ("n", "latency", "bandwidth")} | {"collective": "direct"} | options
+    if asked.get("collective") == REGIONS:
+        network["bandwidth"] = 1e9 * 7 / 16  # their link serves 16 pairs, and a worker's own one 7
+    one_long_step = hyper | {"H": 1} if H > 1 else hyper
+    size = ModelSize.of(350 * 10**6, wire_bits)
+    seconds = vr.timeline(method, one_long_step, compute=H * B * compute, size=size, **network).seconds_per_step
+    assert seconds == pytest.approx(plan.utilisation.advice.seconds) and price == duration(seconds)
+    assert math.isclose(seconds, H * B * compute, rel_tol=1e-9 if hyper.get("tau") else 0.1)
 
     words = shlex.split(plan.next_step.command.replace("\\\n", ""))[2:]
     compared = [read_entry(spec).method.name for spec in words[: words.index("--problem")]]
-    assert compared[0] == method and sorted(compared) == ["adam", "co2_adam", "dd_ef_sgd", "diloco"]
-    assert compare.make_context("compare", words).params["collective"] == "direct"
+    assert compared[0] == method and len(set(compared)) == 4
+    assert compare.make_context("compare", words).params["collective"] == network["collective"]
 
 
 def test_regions_count_in_every_row_and_for_the_optimiser():
@@ -63,9 +81,14 @@ def test_regions_count_in_every_row_and_for_the_optimiser():
     plan = vr.plan(**NETWORK, collective=REGIONS)
     hidden = {one.message: one.hidden_from for one in plan.utilisation.exchanges if one.overlaps}
     assert hidden == {"16 bits": 10, "8 bits": 6, "4 bits": 3, "top 10%": 10}
-    assert arguments_of(plan.next_step.optimizer)[1]["H"] == 38
-    assert "2.24 s with torch_optimizer" in str(plan)
-    assert "ignores regions, so it needs 38 batches a round, not 10." in str(plan)
+    assert {way.bits: way.batches for way in plan.utilisation.ways if way.overlaps} == {16: 38, 8: 20}
+    assert "Only the plan's table lets a region add its updates first" in plan.utilisation.scope
+
+
+def test_no_warning_is_cut_to_fit_a_screen():
+    plan = vr.plan(**NETWORK)
+    vars(plan)["notes"] = tuple(f"number {k}." for k in range(30))
+    assert all(words in str(plan) for words in (*plan.notes, "can diverge", "how many steps", "vr.torch_optimizer"))
 
 
 def test_the_comparison_has_no_overlap_if_the_plan_forbids_it():
@@ -75,15 +98,12 @@ def test_the_comparison_has_no_overlap_if_the_plan_forbids_it():
 
 def test_the_next_step_keeps_the_users_gradient_accumulation():
     plan = vr.plan(**NETWORK, accumulate=4)
-    assert plan.utilisation.advice.batches == 20 and arguments_of(plan.next_step.optimizer)[1]["H"] == 5
-    assert all(words in str(plan) for words in ("diloco(H=5,", "--accumulate 4", "each step averages 4 batches"))
+    assert "average 4 batches for each step" in str(plan)
+    assert all(words in plan.next_step.command for words in ("diloco(H=5,", "--accumulate 4"))
 
 
-def test_a_real_exchange_prices_every_row_and_says_when_compression_helps():
-    plan = vr.plan(**NETWORK, collective="direct")
-    assert {one.hidden_from for one in plan.utilisation.exchanges if one.overlaps} == {17}
-    assert "only below 25 % of the bytes" in plan.utilisation.scope
-    assert "collective='gloo'" in plan.next_step.real_prices
+def test_the_short_table_has_only_bits_that_save_time():
+    assert "in 4 bits" in str(vr.plan(**NETWORK | {"n": 3})) and "in 4 bits" not in str(vr.plan(**NETWORK))
 
 
 def test_a_place_that_is_named_twice_leads_to_regions(tmp_path):
@@ -91,4 +111,4 @@ def test_a_place_that_is_named_twice_leads_to_regions(tmp_path):
     file.write_text("from,to,latency_s,bandwidth_bit_per_s\nus,eu,0.04,1e9\n")
     asked = ["plan", "--size", "350M:bf16", "--compute", "0.6s", "--workers", "8", "--network"]
     assert REGIONS in CliRunner().invoke(main, [*asked, f"{file}:us,us,us,us,eu,eu,eu,eu"]).output
-    assert "every 10 batches" in CliRunner().invoke(main, [*asked, str(file), "--collective", REGIONS]).output
+    assert "every 20 batches" in CliRunner().invoke(main, [*asked, str(file), "--collective", REGIONS]).output

@@ -57,7 +57,7 @@ class Load(NamedTuple):
     pruned: bool = False  # every sum is compressed again on its way
     one_by_one: bool = False  # peers need each worker's vector, and not only the sum
 
-    def bits(self, message: float, dense: float, values: float | None = None, width: int = 32) -> float:
+    def bits(self, message: float, dense: float, values: float | None = None, width: float = 32) -> float:
         """The size in bits.  A sum of several messages is sent as one dense vector if that is smaller.
 
         ``values`` is the size of a message without indices, by default ``message``.
@@ -91,7 +91,7 @@ class Load(NamedTuple):
         return self.coarse or (not self.dense and (self.messages > 0 or self.masked > 1))
 
 
-def _bits_of_factors(rank: int, most: int | Shapes, which: int, dense: float, width: int) -> float:
+def _bits_of_factors(rank: int, most: int | Shapes, which: int, dense: float, width: float) -> float:
     """A model's vectors travel with the left factors, and with the right ones if a group trains only these."""
     if isinstance(most, tuple):
         left = dense * share_of_factor(most, int(rank), is_left=True)

@@ -42,9 +42,10 @@ from verify_rates.theory._timeline.question import asked
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
 from verify_rates.theory._timeline.tasks.message_sizes import matrix_notes
 from verify_rates.theory._timeline.tasks.periods import SOME_STEP
-from verify_rates.theory._timeline.traffic import _down, _graph, message_of, traffic
-from verify_rates.theory._timeline.transports import DIRECT, GLOO, TRANSPORTS
+from verify_rates.theory._timeline.traffic import Sizes, _down, _graph, message_of, traffic
+from verify_rates.theory._timeline.transports import DIRECT, GLOO, TRANSPORTS, Transport
 from verify_rates.theory._timeline.warm_up import WarmUp, messages_by_step, warm_up_of
+from verify_rates.theory._timeline.wire_formats import sent_bits
 
 
 def describe_exchange(collective: str | None, encode: Amount, compresses: bool) -> list[str]:
@@ -130,12 +131,10 @@ class Costs:
         subject = f"A step of {self._method.name}"
         return network.on_real_exchanges(lambda one: one.seconds_per_step(self._method, settings), subject)
 
-    def seconds_in_training(self, link: Link, choice: Choice, *, in_float32: bool) -> float:
+    def seconds_in_training(self, link: Link, choice: Choice) -> float:
         """Return the seconds of a late step of ``torch_optimizer``; nan if they are unknown."""
         if self._has_one_price(link, choice):
             network = self.network(link, batches_of(choice))
-            if in_float32:
-                network = network.replace(size=units.FLOAT_BYTES * entries_of(network.given["size"]))
             with suppress(UsageError, Unsupported):  # as for one worker
                 network = network.on_transport(GLOO if network.given.get("collective") == GLOO else DIRECT)
                 return network.seconds_per_step(self._method, self._without_warm_up(self._with_measured_delta(choice)))
@@ -193,6 +192,7 @@ class Costs:
             hyper_parameters(steady),
             d=entries_of(given["size"]),
             dtype_bits=self._bits_per_number,
+            collective=self._transport,
             **named,
         )
         assert late.up_per_step is not None and late.down_per_step is not None  # counted messages are timed like top-k
@@ -213,9 +213,14 @@ class Costs:
             return bits
         given = self._base_network.sending(self._with_measured_delta(choice))
         d, n, bits_per_number = entries_of(given["size"]), given["n"], self._bits_per_number
-        message_bits, values, _ = message_of(given.get("compressor"), d, ("compress", "outside"), bits_per_number)
+        message_bits, values, made = message_of(given.get("compressor"), d, ("compress", "outside"), bits_per_number)
         degree, graph_changes = _graph(given.get("topology"), n, "topology" in given)
         by_step = messages_by_step(self._method, self._hyper(choice), steps, graph_changes)
+        if name := self._transport:
+            on_wire = float(sent_bits(self._method, self._hyper(choice), bits_per_number, name))
+            sizes = Sizes(d, made.bits(d) if made else None, values, bits_per_number, on_wire)
+            bits[1:] = [[sum(one.to_peers(Transport(name, n), sizes, degree) for one in sent)] for sent in by_step]
+            return bits
         for step, transfers in enumerate(by_step, start=1):
             for transfer in transfers:
                 size = transfer.load.bits(message_bits or 0.0, bits_per_number * d, values, bits_per_number)
@@ -223,6 +228,12 @@ class Costs:
                 down = _down(transfer, size, bits_per_number * d, degree, n, given.get("sampled"))
                 bits[step] += up, down
         return bits
+
+    @property
+    def _transport(self) -> str | None:
+        """The real exchange, if one was named.  Otherwise bits are counted to and from a server."""
+        given = self._base_network.given
+        return given["collective"] if given.get("collective") in TRANSPORTS and "sampled" not in given else None
 
     @property
     def _bits_per_number(self) -> int:

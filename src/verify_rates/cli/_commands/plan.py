@@ -22,7 +22,7 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._value_lists import read_list
 from verify_rates.solvers.method import home, methods
-from verify_rates.theory._symbolic.vectors.hints import Hint, in_shell
+from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 with later():
     from verify_rates.theory._planning import plan as door
@@ -77,7 +77,7 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
     "--collective",
     metavar="SPEC",
     help=(
-        "The all-reduce: ring, direct (as torch_optimizer), gloo (PyTorch's); for regions of 4 workers, "
+        "The all-reduce: direct (as torch_optimizer), gloo (PyTorch's), ring; for regions of 4 workers, "
         "'hierarchical(per_node=4, local_latency=0.1ms, local_bandwidth=25Gbit/s)'."
     ),
 )
@@ -158,7 +158,7 @@ def _at_once(shares: Utilisation, plot: str | None, as_json: bool) -> None:
 def _text(answer: Decision | Plan, details: bool) -> str:
     """What is left to print.  The short answer of a comparison has begun with the network's part."""
     if isinstance(answer, Decision):
-        return answer.details() if details else f"{answer._of_methods()}\n{Hint.DETAILS}."
+        return answer.details() if details else answer._ending()
     return str(answer) if details else in_columns(in_shell(str(answer)))
 
 

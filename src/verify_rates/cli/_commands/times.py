@@ -204,7 +204,7 @@ def timeline(
     For example: timeline dd_ef_sgd tau=2 --compute 50ms --latency 100ms --bandwidth 1Gbit/s --size 400MB --bytes-share
     0.01. Plain data-parallel training (DDP) is METHOD gd with --buckets.
 
-    With --workers, or a table of places, an average goes by a ring, as in plan. Otherwise, and with --collective none,
+    With --workers, or a table of places, an average goes by a ring. Otherwise, and with --collective none,
     it goes to an ideal parameter server.
 
     H=H, tau=tau and --compressor topk:delta leave these parameters open, and give the seconds of a round as a formula.
@@ -215,7 +215,7 @@ def timeline(
     link = {"latency": latency, "bandwidth": bandwidth}
     if given["collective"] is None:
         with suppress(UsageError, Unsupported), notes_unless_refused():  # a fair link, for one, takes no collective
-            workers = _as_in_a_plan(measured, links, link, given["n"])
+            workers = _on_a_ring(measured, links, link, given["n"])
             _require_averages(method, pairs)
             _time(method, pairs, shown, given | workers)
             return _note_other_price(method, pairs, given | workers)
@@ -266,7 +266,7 @@ def _note_other_price(method: str, pairs: Sequence[str], given: Mapping[str, Any
             )
 
 
-def _as_in_a_plan(
+def _on_a_ring(
     measured: Sequence[str], links: str | None, link: Mapping[str, float | str | None], n: int | None
 ) -> dict[str, object]:
     """The workers, their links and their collective.  Unsupported if their number is not known."""

@@ -1,0 +1,89 @@
+"""Plans, comparisons, traffic and summaries charge the bytes that the optimiser sends."""
+
+import warnings
+
+import numpy as np
+import pytest
+import torch
+from ranks import on_ranks
+from shipped import shipped
+from trainable import question
+
+import verify_rates as vr
+from verify_rates._compare.question.axes import Link
+from verify_rates._compare.question.settings import Choice
+from verify_rates._compare.runs.costs import Costs
+from verify_rates.theory._time_complexity.step_price import Network
+
+pytestmark = pytest.mark.slow
+
+SHAPE, D = (512, 256), 512 * 256
+HEADERS = 0.015  # their largest share in a message; the scales of 8 bits have twice as much
+BYTE_A_SECOND = Link(latency=0, bandwidth=8)
+CASES = {
+    "adam": {},
+    "diloco": {"compressed": 0},
+    "co2": {},
+    "local_sgd": {},
+    "scaffold": {},  # its control variates are not rounded
+    "streaming_diloco": {},
+    "dd_ef_sgd": {"compressor": "topk:30%"},  # longer than a rounded vector, and yet gathered
+    "ef_sgd": {"compressor": "topk:60%"},  # it travels as a whole vector in float32
+    "cgd": {"compressor": "identity"},
+    "loscar": {},
+}
+
+
+def bytes_per_step(optimizer, x, steps):
+    """Over so many steps, after as many others."""
+    totals = []
+    for _ in range(2):
+        for _ in range(steps):
+            x.grad = torch.randn(SHAPE)
+            optimizer.step()
+        optimizer.state_dict()  # it waits for the replies under way
+        totals.append(optimizer._direct.bytes_sent)
+    optimizer.finish()
+    return (totals[1] - totals[0]) / steps
+
+
+@pytest.mark.exhaustive(in_ci=["diloco-int8", "scaffold-bfloat16", "ef_sgd-int8", "dd_ef_sgd-bfloat16"])
+@pytest.mark.parametrize("dtype", ["bfloat16", "int8"])
+@pytest.mark.parametrize("name", CASES)
+def test_all_prices_charge_the_bytes_that_are_sent(name, dtype):
+    method, wire_dtype = shipped()[name], getattr(torch, dtype)
+    hyper, parts = question(method, **CASES[name])
+
+    def job(rank):
+        warnings.simplefilter("ignore")
+        x = torch.nn.Parameter(torch.randn(SHAPE))
+        optimizer = vr.torch_optimizer(name, [x], hyper, wire_dtype=wire_dtype, **parts)
+        sent = bytes_per_step(optimizer, x, 4)
+        return sent, optimizer.summary(*BYTE_A_SECOND).predicted_seconds_per_step if rank == 0 else None
+
+    sent, (in_summary, *_) = zip(*on_ranks(3, job), strict=True)
+    exchange = {"n": 3, "collective": "direct", **parts}
+    in_traffic = vr.traffic(name, hyper, d=D, dtype_bits=8 * wire_dtype.itemsize, **exchange).up_per_step / 8
+    assert [np.mean(sent), in_summary] == pytest.approx(2 * [in_traffic], rel=HEADERS)
+
+    network = Network(compute=0, size=f"{D}:{dtype}", **BYTE_A_SECOND._asdict(), **exchange)
+    costs, choice = Costs(method, network, dict), Choice({key: hyper[key] for key in hyper.keys() - {"gamma"}})
+    assert costs.bits_per_step(choice)[0] / 8 == pytest.approx(in_traffic)
+    assert costs.seconds_per_step(BYTE_A_SECOND, choice) == pytest.approx(in_traffic)
+
+
+@pytest.mark.exhaustive(in_ci=["3-0.2-8"])
+@pytest.mark.parametrize(("n", "megabits", "bits"), [(2, 1, 32), (3, 0.5, 16), (3, 0.2, 8), (2, 0.08, 4)])
+def test_the_printed_line_exchanges_within_the_advised_round(n, megabits, bits):
+    compute, bandwidth = 0.3, 1e6 * megabits
+    plan = vr.plan(n=n, latency=0, bandwidth=bandwidth, size=f"{D}:fp32", compute=compute)
+    advice, line = plan.utilisation.advice, str(plan).partition("and use:")[2].strip()
+
+    def job(rank):
+        warnings.simplefilter("error", UserWarning)
+        model = torch.nn.Linear(*SHAPE[::-1], bias=False)
+        optimizer = eval(line, {"vr": vr, "torch": torch, "model": model, "lr": 1e-3})
+        return advice.batches * bytes_per_step(optimizer, model.weight, advice.batches)
+
+    seconds = 8 * max(on_ranks(n, job)) / bandwidth
+    assert advice.bits == bits and advice.seconds - compute < seconds <= advice.seconds
