@@ -4,6 +4,7 @@ python benchmarks/training            overhead, prices, race and report
 python benchmarks/training PART ...   some of these, or the tuning, whose stored outcome the race uses
 
 It needs Linux, 5 GB of memory and an idle machine.  The slow network needs root, iproute2, ping and iperf3.
+The race and its tuning read their text with the program bible, of Debian's package bible-kjv.
 The report renews the figure and the tables of docs/findings/training.md, but not its prose.
 """
 
@@ -43,8 +44,10 @@ def main() -> None:
     parts = parser.parse_args().parts
     if unknown := set(parts) - {*MEASUREMENTS, "report"}:
         parser.error(f"there is no part {min(unknown)!r}; choose from {', '.join(MEASUREMENTS)} and report.")
-    if set(parts) - {"overhead", "report"} and (os.geteuid() or not all(map(shutil.which, TOOLS))):
+    if {"prices", "race"} & set(parts) and (os.geteuid() or not all(map(shutil.which, TOOLS))):
         parser.error(f"the slow network needs root and the programs {', '.join(TOOLS)}.")
+    if {"tuning", "race"} & set(parts) and not shutil.which("bible"):
+        parser.error("the race's text needs the program bible, of Debian's package bible-kjv.")
     load_lazy_imports()
     for part in parts:
         if part == "report":

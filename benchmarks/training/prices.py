@@ -32,6 +32,7 @@ class Case(NamedTuple):
     compressor: str | None
     collective: str
     steps: int
+    dtype: str = "float32"  # on the wire
 
 
 CASES = {
@@ -46,13 +47,15 @@ CASES = {
     "PowerSGD": Case("powersgd", {"rank": 4}, None, "direct", 6),
     "CO2": Case("co2", {"H": 6}, None, "direct", 24),
     "DiLoCo": Case("diloco", {"H": 6}, None, "direct", 24),
+    "DiLoCo, 8 bits": Case("diloco", {"H": 6}, None, "direct", 24, "int8"),
 }
 
 
 def predict(case: Case, n: int, link: Link, compute: float = COMPUTE) -> dict[str, float]:
     options = {"n": n, "shapes": SHAPES, "compressor": case.compressor, "collective": case.collective}
-    timeline = vr.timeline(case.method, case.hyper, compute=compute, size=4 * D, **link._asdict(), **options)
-    traffic = vr.traffic(case.method, case.hyper, d=D, **options)
+    size, bits = f"{D}:{case.dtype}", 8 * getattr(torch, case.dtype).itemsize
+    timeline = vr.timeline(case.method, case.hyper, compute=compute, size=size, **link._asdict(), **options)
+    traffic = vr.traffic(case.method, case.hyper, d=D, dtype_bits=bits, **options)
     return {"predicted_seconds": timeline.seconds_per_step, "predicted_bytes": traffic.up_per_step / 8}
 
 
@@ -72,7 +75,12 @@ def time_steps(case: Case) -> dict[str, float]:
     torch.manual_seed(dist.get_rank())
     tensors = [torch.zeros(shape, requires_grad=True) for shape in SHAPES]
     optimizer = vr.torch_optimizer(
-        case.method, tensors, {"lr": 0.01, **case.hyper}, compressor=case.compressor, collective=case.collective
+        case.method,
+        tensors,
+        {"lr": 0.01, **case.hyper},
+        compressor=case.compressor,
+        collective=case.collective,
+        wire_dtype=getattr(torch, case.dtype),
     )
     draw_gradient(tensors)
     optimizer.step()  # the first one also compares the ranks' weights

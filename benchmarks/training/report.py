@@ -1,32 +1,25 @@
-"""The figure and the two tables of docs/findings/training.md, from the stored results."""
+"""The figure and the tables of docs/findings/training.md, from the stored results."""
 
 from __future__ import annotations
 
-import math
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 import numpy as np
+import overhead
 import prices
+from entrants import DDP, PERIODIC, PLAN
 from matplotlib.figure import Figure
 from network import Link
+from race import TIMES
 from results import Row, read_rows
-from task import COMPUTE, ENTRANTS, HOSTS, LINK, TARGET
+from task import BUDGET, HOSTS, LINK, RACE_SEEDS, WEIGHTS
 
 DOCS = Path(__file__).parents[2] / "docs"
 PRICE_TOLERANCE = 0.15
-COLOURS = ("#0072B2", "#009E73", "#CC79A7", "#333333", "#E69F00", "#D55E00")
-
-
-def is_ours(run: Row) -> bool:
-    return ENTRANTS[run["entrant"]].collective == "direct"
-
-
-def races() -> list[tuple[Row, Row]]:
-    """Each run with its tuning, the fastest first."""
-    pairs = zip(read_rows("race"), read_rows("tuning"), strict=True)
-    return sorted(pairs, key=lambda pair: pair[0]["seconds"] or math.inf)
+COLOURS = {PLAN: "#0072B2", PERIODIC: "#D55E00", DDP: "#333333"}
+SHOWN_TIMES = (4, 9, 14)  # the places of the thirds of the budget
 
 
 def with_cpu_time(row: Row) -> Row:
@@ -47,29 +40,36 @@ def table_of_ratios() -> Iterator[tuple[str, ...]]:
     yield "step time / `timeline`", agreement(cases, "seconds")
     yield "with CPU time added afterwards", agreement(list(map(with_cpu_time, cases)), "seconds")
     yield "bytes / `traffic`", agreement(cases, "bytes")
-    ddp, by_hand, ours, large_ddp, large = read_rows("overhead")
-    yield "CPU time / hand-written loop", f"{ours['cpu_seconds'] / by_hand['cpu_seconds']:.2f}"
-    yield "CPU time, 50M / 5.3M weights", f"{large['cpu_seconds'] / ours['cpu_seconds']:.1f}"
-    memory, large_memory = ours["peak_mib"] / ddp["peak_mib"], large["peak_mib"] / large_ddp["peak_mib"]
-    yield "peak memory / DDP with SGD", f"{memory:.2f} (50M: {large_memory:.2f})"
-    gaps = [(run["seconds"] or math.inf) / tuning["seconds"] for run, tuning in races() if is_ours(run)]
-    yield "time to target / `compare`", ", ".join(f"{gap:.2f}" for gap in gaps)
     loads = [row["load"] for row in cases + read_rows("race")]
     yield "load average", f"{min(loads)} to {max(loads)}"
 
 
+def runs_of(entrant: str) -> list[Row]:
+    return [row for row in read_rows("race") if row["entrant"] == entrant]
+
+
+def describe(run: Row) -> str:
+    return f"{run['batches']} batches a step" if run["entrant"] == DDP else f"H = {run['H']}"
+
+
 def table_of_race() -> Iterator[tuple[str, ...]]:
-    yield "method", "seconds", "`compare` said", "ratio of steps", "of step time"
-    for run, tuning in races():
-        expected = f"{tuning['seconds']:.1f}"
-        if run["steps"] is None:
-            yield run["entrant"], "not reached", expected, "", ""
-            continue
-        steps, seconds = (run[key] / tuning[key] for key in ("steps", "seconds"))
-        yield run["entrant"], f"{run['seconds']:.1f}", expected, f"{steps:.2f}", f"{seconds / steps:.2f}"
+    times = [f"loss at {TIMES[k]:g} s" for k in SHOWN_TIMES]
+    yield "entrant", "settings", *times, "its range over seeds", "batches", "time of a round / its price"
+    for entrant in COLOURS:
+        runs = runs_of(entrant)
+        first, losses = runs[0], np.array([run["losses"] for run in runs])
+        rounds = np.mean([run["rounds"] for run in runs])
+        yield (
+            entrant,
+            f"{describe(first)}, lr = {first['lr']:g}",
+            *(f"{losses[:, k].mean():.3f}" for k in SHOWN_TIMES),
+            f"{losses[:, -1].min():.3f} to {losses[:, -1].max():.3f}",
+            f"{rounds * first['H'] * first['batches']:.0f}",
+            f"{BUDGET / rounds / first['round_seconds']:.2f}",
+        )
 
 
-def markdown(table: Iterator[tuple[str, ...]]) -> str:
+def markdown(table: Iterable[tuple[str, ...]]) -> str:
     head, *rows = table
     return "".join(f"| {' | '.join(row)} |\n" for row in (head, ["---"] * len(head), *rows))
 
@@ -77,32 +77,28 @@ def markdown(table: Iterator[tuple[str, ...]]) -> str:
 def curves() -> Figure:
     figure = Figure(figsize=(8, 4.4), layout="constrained")
     axes = figure.subplots()
-    colours = dict(zip(ENTRANTS, COLOURS, strict=True))
-    for run, _ in races():
-        clock, losses, colour = np.mean(run["clock"], axis=0), np.array(run["losses"]), colours[run["entrant"]]
-        source, style = ("torch_optimizer", "-") if is_ours(run) else ("PyTorch", "--")
-        outcome = f"{run['seconds']:.1f} s" if run["seconds"] else "not reached"
-        axes.plot(clock, losses.mean(axis=0), style, color=colour, label=f"{run['entrant']} ({source}): {outcome}")
-        axes.fill_between(clock, losses.min(axis=0), losses.max(axis=0), color=colour, alpha=0.15, linewidth=0)
-    axes.axhline(TARGET, color="grey", linestyle=":", linewidth=1)
-    slowest = max(run["seconds"] or run["clock"][0][-1] for run, _ in races())
-    axes.set(xlabel="wall-clock time (s)", ylabel="held-out loss", yscale="log", xlim=(0, 1.1 * slowest))
-    ticks = (0.1, TARGET, 0.3, 0.5, 1, 2)
-    axes.set_yticks(ticks, map(str, ticks))
-    axes.minorticks_off()
+    for entrant, colour in COLOURS.items():
+        runs = runs_of(entrant)
+        losses = np.array([run["losses"] for run in runs])
+        label = f"{losses[:, -1].mean():.2f}  {entrant} ({describe(runs[0])})"
+        axes.plot(TIMES, losses.mean(axis=0), "-" if entrant == PLAN else "--", color=colour, label=label)
+        axes.fill_between(TIMES, losses.min(axis=0), losses.max(axis=0), color=colour, alpha=0.2, linewidth=0)
+    axes.set(xlabel="wall-clock time (s)", ylabel="held-out loss (nats per character)", xlim=(0, BUDGET))
     axes.spines[["top", "right"]].set_visible(False)
-    axes.legend(title=f"Time to a loss of {TARGET}", frameon=False, alignment="left")
-    figure.suptitle(
-        f"A small MLP, trained over TCP at {LINK.bandwidth / 1e6:g} Mbit/s and {1000 * LINK.latency:g} ms latency"
-    )
-    conditions = f"{HOSTS} hosts on one machine, {1000 * COMPUTE:g} ms a batch, all tuned with Adam"
-    axes.set_title(f"{conditions}; mean and range over seeds", fontsize=9, color="dimgrey")
+    axes.legend(title=f"Loss after {BUDGET} s", frameon=False, alignment="left")
+    link = f"{LINK.bandwidth / 1e6:g} Mbit/s and {1000 * LINK.latency:g} ms latency"
+    figure.suptitle(f"A transformer with {WEIGHTS:,} weights, trained over TCP at {link}")
+    conditions = f"{HOSTS} hosts on one machine, all with Adam at a tuned learning rate"
+    axes.set_title(f"{conditions}; mean and range over {len(RACE_SEEDS)} seeds", fontsize=9, color="dimgrey")
     return figure
 
 
 def write() -> None:
-    tables = [markdown(table_of_ratios()), markdown(table_of_race())]
-    print(*tables, sep="\n")
-    page = DOCS / "findings" / "training.md"
-    page.write_text(re.sub(r"(?m)(^\|.*\n)+", lambda _: tables.pop(0), page.read_text("utf-8")), "utf-8")
+    """Each table replaces the one that begins with the same cell."""
     curves().savefig(DOCS / "figures" / "training.png", dpi=150)
+    page = DOCS / "findings" / "training.md"
+    for table in (table_of_race, table_of_ratios, overhead.table):
+        rows = list(table())
+        print(markdown(rows))
+        former = rf"(?m)^\| {re.escape(rows[0][0])} \|.*\n(\|.*\n)+"
+        page.write_text(re.sub(former, markdown(rows), page.read_text("utf-8")), "utf-8")
