@@ -19,7 +19,7 @@ pytestmark = pytest.mark.slow
 
 SHAPE, D = (512, 256), 512 * 256
 HEADERS = 0.015  # their largest share in a message; the scales of 8 bits have twice as much
-BYTE_A_SECOND = Link(latency=0, bandwidth=8)
+BYTE_A_SECOND = {"latency": 0, "bandwidth": 8}
 CASES = {
     "adam": {},
     "diloco": {"compressed": 0},
@@ -59,17 +59,17 @@ def test_all_prices_charge_the_bytes_that_are_sent(name, dtype):
         x = torch.nn.Parameter(torch.randn(SHAPE))
         optimizer = vr.torch_optimizer(name, [x], hyper, wire_dtype=wire_dtype, **parts)
         sent = bytes_per_step(optimizer, x, 4)
-        return sent, optimizer.summary(*BYTE_A_SECOND).predicted_seconds_per_step if rank == 0 else None
+        return sent, optimizer.summary(**BYTE_A_SECOND).predicted_seconds_per_step if rank == 0 else None
 
     sent, (in_summary, *_) = zip(*on_ranks(3, job), strict=True)
     exchange = {"n": 3, "collective": "direct", **parts}
     in_traffic = vr.traffic(name, hyper, d=D, dtype_bits=8 * wire_dtype.itemsize, **exchange).up_per_step / 8
     assert [np.mean(sent), in_summary] == pytest.approx(2 * [in_traffic], rel=HEADERS)
 
-    network = Network(compute=0, size=f"{D}:{dtype}", **BYTE_A_SECOND._asdict(), **exchange)
+    network = Network(compute=0, size=f"{D}:{dtype}", **BYTE_A_SECOND, **exchange)
     costs, choice = Costs(method, network, dict), Choice({key: hyper[key] for key in hyper.keys() - {"gamma"}})
     assert costs.bits_per_step(choice)[0] / 8 == pytest.approx(in_traffic)
-    assert costs.seconds_per_step(BYTE_A_SECOND, choice) == pytest.approx(in_traffic)
+    assert costs.seconds_per_step(Link(**BYTE_A_SECOND), choice) == pytest.approx(in_traffic)
 
 
 @pytest.mark.exhaustive(in_ci=["3-0.2-8"])

@@ -61,7 +61,9 @@ from verify_rates.theory._planning.step_times import Network
 from verify_rates.theory._planning.utilisation import Utilisation, utilisation
 from verify_rates.theory._timeline.arguments import LinkValue, Size
 from verify_rates.theory._timeline.exchange import spelled
+from verify_rates.theory._timeline.tasks import periods
 from verify_rates.theory._timeline.transports import DIRECT, GLOO, TRANSPORTS
+from verify_rates.theory._timeline.wire_formats import sent_bits
 
 with later():  # the network's table does not wait for the prover
     from verify_rates.theory._lyapunov.long_rounds import long_bounds
@@ -186,7 +188,7 @@ def decide(
         options = comparison.options(rows)
         if not any(option.run or option.guarantee for option in options):
             raise UsageError(f"no option reaches {target:g}; choose a larger target or an easier problem.")
-        decision = Decision(tuple(options), inputs, (*notes, *_caveats(rows, task)), shares, next_step=ending)
+        decision = Decision(tuple(options), inputs, (*notes, *_caveats(rows, task, network)), shares, next_step=ending)
         decision = replace(decision, options=tuple(comparison.with_run_of(decision.answer)))
         return comparison.with_settings(decision)
 
@@ -293,7 +295,7 @@ def _rows(
     return [row for rows_at in sources for row in with_hiding_lengths(rows_at, grid["H"], network, longest)]
 
 
-def _caveats(rows: Sequence[Row], task: Task) -> list[str]:
+def _caveats(rows: Sequence[Row], task: Task, network: Network) -> list[str]:
     """What the times of some methods assume beyond the constants."""
     notes = []
     for row in {row.name: row for row in rows}.values():
@@ -301,6 +303,12 @@ def _caveats(rows: Sequence[Row], task: Task) -> list[str]:
             notes.append(f"the proximal steps and full gradients of {row.name} have no noise here.")
         if "chance" in row.words:
             notes.append(f"the times of {row.name} are means over its coins.")
+        if network.collective in TRANSPORTS:
+            bits = round(
+                sent_bits(row.method, periods.constants(row.method, row.hyper), network.bits, network.collective)
+            )
+            if bits > network.bits:
+                notes.append(f"{row.name} pays for {bits} bits a number, which torch_optimizer would send.")
     return notes
 
 

@@ -540,6 +540,8 @@ class Decision(Told):
                 f"  Whole vectors go by {inputs['collective']}. "
                 f"Quantised ones go by an all-to-all that uses every link, also the slowest."
             )
+        else:
+            yield "  Top-k and 4 bits are gathered, or all-reduced in float32 if that is shorter."
         yield from self._at_the_edge()
         yield from (f"Note: {note}" for note in self.notes)
 

@@ -17,7 +17,8 @@ from functools import cached_property
 from verify_rates._support.significant_digits import round_towards
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import option, split_spec
-from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers._weight_exchange import BLOCK
+from verify_rates.solvers.compressors import _BLOCK, get_compressor
 from verify_rates.solvers.method import Method, _BuiltIn, _catalogue, _is_built_in, get_method
 from verify_rates.theory._timeline.tasks.periods import constants, period_steps, words_used
 
@@ -56,6 +57,8 @@ class Compression(enum.StrEnum):
         """The class of compressors for which a guarantee holds."""
         if self.bits:
             omega = get_compressor(self.compressor(MANY)).constants(MANY)["omega"]
+            if self is Compression.BITS_8:  # the class also holds the longer blocks of wire_dtype
+                omega *= BLOCK / _BLOCK
             return {"omega": round_towards(omega, 3, ROUND_CEILING)}
         return {Compression.NATURAL: {"omega": NATURAL_OMEGA}, Compression.TOP_K: {"delta": KEPT_SHARE}}.get(self)
 

@@ -34,18 +34,6 @@ class Table(NamedTuple):
         return f"<table><thead>{row(self.header, 'th')}</thead><tbody>{body}</tbody></table>"
 
 
-def fitting(layouts: Iterable[str], lines: int = LINES) -> str:
-    r"""The first of these texts that has at most so many lines.  If none has, the last one.
-
-    >>> fitting(["a\n\nb", "a\nb", "a b"], lines=2)
-    'a\nb'
-    """
-    for text in layouts:
-        if len(text.splitlines()) <= lines:
-            break
-    return text
-
-
 def paragraphs(*parts: Iterable[str], gap: bool = True) -> str:
     """Groups of lines, with an empty line between two groups if ``gap`` is set.  An empty group leaves no trace."""
     return ("\n\n" if gap else "\n").join(filter(None, ("\n".join(part) for part in parts)))
