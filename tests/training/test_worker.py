@@ -23,7 +23,7 @@ ROUNDING = 1e-9  # sums in another order, which Adam's quotient and orthogonalis
 def fuse_small_models():
     """In a rank's process.  Python runs the generated loops here, since compiling them all would take many minutes."""
     fusion.LEAST_WEIGHTS, fusion.LONGEST_PIECE = 0, 20
-    fusion._inner_product = lambda words, keys: hash(words.tobytes())
+    np.seterr(all="ignore")  # the checksum overflows on purpose
     numba.config.DISABLE_JIT = True
 
 

@@ -65,11 +65,10 @@ class Cautions:
                 "schedule nears 0 or restarts; change the rate only between communication rounds, or slowly.",
             )
 
-    def report_gradient(self, rank: int, step: int, weights: torch.Tensor) -> None:
+    def report_gradient(self, rank: int, step: int, are_weights_finite: bool) -> None:
         """A rank whose weights are not finite either has probably got that from another one."""
-        if "gradient" not in self._done:
-            cause = "its weights still are, so it begins here" if weights.isfinite().all() else "nor are its weights"
-            self._warn("gradient", f"the gradient of rank {rank} is not finite in step {step}; {cause}.")
+        cause = "its weights still are, so it begins here" if are_weights_finite else "nor are its weights"
+        self._warn("gradient", f"the gradient of rank {rank} is not finite in step {step}; {cause}.")
 
     def report_changed_weights(self) -> None:
         self._warn(

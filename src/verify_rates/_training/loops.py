@@ -14,6 +14,7 @@ from typing import cast
 import numba
 import numpy as np
 import torch
+from numba.extending import register_jitable
 from torch import Tensor
 
 from verify_rates._training.parameters import PerGroup, Piece, Reader
@@ -32,6 +33,7 @@ FORMULAS = {
     "outside": "{1} if {0} == 0 else real(0)",
     "inside": "{1} if {0} else real(0)",
 }
+HASH, NOT_FINITE = "hashed(real({0}).view(bits), i)", "(not abs({0}) < real(np.inf))"
 
 
 @dataclass(eq=False)
@@ -50,6 +52,7 @@ class Loop:
     def __init__(self, dtype: torch.dtype) -> None:
         self.dtype = dtype
         self.vectors: list[Term] = []
+        self.totals: list[str] = []
         self._numbers: list[PerGroup | float] = []
         self._names: dict[Term, str] = {}
         self._lines: list[str] = []
@@ -72,6 +75,11 @@ class Loop:
     def store(self, name: str, target: Term) -> None:
         self._stores.append(f"{self._entry(target)} = {name}")
 
+    def add_up(self, total: str, formula: str, term: Term) -> None:
+        """Let the loop return the sum of this formula over the term's entries, modulo 2^32."""
+        self.totals.append(total)
+        self._lines.append(f"{total} = np.uint32({total} + {formula.format(self.compute(term))})")
+
     def _entry(self, vector: Term) -> str:
         """The old and the new weights are one argument, since a loop over arrays that overlap is not vectorised."""
         for k, known in enumerate(self.vectors):
@@ -80,11 +88,13 @@ class Loop:
         self.vectors.append(vector)
         return f"v{len(self.vectors) - 1}[i]"
 
-    def compile(self, groups: int) -> Callable[[Piece], None]:
+    def compile(self, groups: int) -> Callable[[Piece], tuple[int, ...]]:
         """The numbers are arguments, so a new learning rate needs no new code."""
         head = f"def loop(numbers, {', '.join(f'v{k}' for k in range(len(self.vectors)))}):"
         body = [f"c{k} = numbers[{k}]" for k in range(len(self._numbers))]
+        body += [f"{total} = np.uint32(0)" for total in self.totals]
         body += ["for i in range(len(v0)):", *(f"    {line}" for line in self._lines + self._stores)]
+        body += [f"return ({''.join(f'{total},' for total in self.totals)})"]
         loop = _compiled("\n    ".join([head, *body]), self.dtype)
         rows = [[c.numbers[k] if isinstance(c, PerGroup) else c for c in self._numbers] for k in range(groups)]
         numbers = torch.tensor(rows, dtype=self.dtype, device="cpu").numpy()
@@ -99,8 +109,18 @@ def _array_reader(source: Tensor | Reader) -> Callable[[Piece], np.ndarray]:
     return lambda piece: source(piece).numpy()
 
 
+@register_jitable
+def _hashed(bits: np.unsignedinteger, place: int) -> np.uint32:
+    """Mix as MurmurHash3 does.  Each step can be undone, so a change of one float32 always changes a sum of these."""
+    h = np.uint32(np.uint32(bits) + np.uint32(bits >> np.uint64(32)) + np.int64(place) * 0x9E3779B9)
+    h = np.uint32((h ^ h >> 16) * 0x85EBCA6B)
+    h = np.uint32((h ^ h >> 13) * 0xC2B2AE35)
+    return np.uint32(h ^ h >> 16)
+
+
 @cache
-def _compiled(code: str, dtype: torch.dtype) -> Callable[..., None]:
-    scope = {"np": np, "real": np.float64 if dtype == torch.float64 else np.float32}
+def _compiled(code: str, dtype: torch.dtype) -> Callable[..., tuple[int, ...]]:
+    real, bits = (np.float64, np.uint64) if dtype == torch.float64 else (np.float32, np.uint32)
+    scope = {"np": np, "real": real, "bits": bits, "hashed": _hashed}
     exec(code, scope)
     return numba.njit(scope["loop"], nogil=True, error_model="numpy")
