@@ -7,11 +7,14 @@ import tempfile
 import traceback
 
 import cloudpickle
+import numba
+import numpy as np
 import torch
 import torch.distributed as dist
 from shipped import shipped
 
 import verify_rates as vr
+from verify_rates._training import fusion
 
 PATIENCE = 300  # seconds, after which a rank counts as hanging
 CONTEXT = multiprocessing.get_context("forkserver")
@@ -53,6 +56,13 @@ def on_ranks(n, job, lost=(), fails=False):
                 process.join()
     assert all(isinstance(result, Exception) == fails for result in results), results
     return list(map(str, results)) if fails else results
+
+
+def fuse_uncompiled():
+    """Let a rank fuse even a small model.  Python runs the loops, since compiling them all would take minutes."""
+    fusion.LEAST_WEIGHTS, fusion.LONGEST_PIECE = 0, 20
+    np.seterr(all="ignore")  # the checksum overflows on purpose
+    numba.config.DISABLE_JIT = True
 
 
 def network(seed=0, dtype=torch.float64):

@@ -9,7 +9,7 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 import torch
-from ranks import loss_of, network, on_ranks, train, weights
+from ranks import fuse_uncompiled, loss_of, network, on_ranks, train, weights
 from torch.testing import assert_close
 from torch.utils._pytree import tree_leaves
 
@@ -164,16 +164,49 @@ def test_threads_do_not_change_the_bits(monkeypatch):
     assert run(1).equal(run(3))
 
 
-def test_two_ranks_hold_only_their_state_and_one_message():
+@pytest.mark.parametrize(("name", "fields"), [("diloco", "y u m v"), ("co2_adam", "y u m v q")])
+def test_two_ranks_hold_only_their_state_and_one_message(name, fields):
     def job(rank):
-        buffers.np = Mock(wraps=np, uint8=np.uint8)
-        x = torch.ones(fusion.LEAST_WEIGHTS, requires_grad=True)
-        opt = vr.torch_optimizer("diloco", [x], DILOCO)
+        buffers.np, buffers.LEAST_ENTRIES = Mock(wraps=np, uint8=np.uint8), 1000
+        fuse_uncompiled()
+        x = torch.ones(1000, requires_grad=True)
+        opt = vr.torch_optimizer(name, [x], DILOCO | {"weight_decay": 0.1, "decoupled_weight_decay": True})
         for _ in range(9):
             x.grad = torch.randn_like(x) + rank
             opt.step()
-        return sum(call.args[0] == x.nbytes for call in buffers.np.empty.call_args_list), x.detach()
+            opt._direct.gather_data(None)  # the average has then arrived
+        return buffers.np.empty.call_count, x.detach()
 
     (count, x), (_, other) = on_ranks(2, job)
-    assert count == len(["y", "u", "m", "v", "message"])
+    assert count == len(fields.split()) + 1
     assert x.equal(other)
+
+
+def test_ranks_must_edit_shared_weights_alike():
+    def job(rank):
+        fuse_uncompiled()
+        model, opt = started(2, "gd", {"lr": 0.1})
+        model[2].bias.data[1] = rank
+        opt.step()
+
+    assert all("in different ways" in text for text in on_ranks(2, job, fails=True))
+
+
+def test_rounded_messages_agree_and_resume():
+    def run(rank, pause=None):
+        model = network()
+        opt = vr.torch_optimizer("co2", model.parameters(), DILOCO, wire_dtype=torch.int8)
+        for t in range(12):
+            if t == pause:
+                opt.load_state_dict(opt.state_dict())
+            train(model, opt, [rank], [t])
+        opt.finish()
+        return weights(model)
+
+    def job(rank):
+        plain = run(rank)
+        fuse_uncompiled()
+        assert_close(fused := run(rank), plain)
+        return fused.equal(run(rank, pause=7))
+
+    assert all(on_ranks(2, job))

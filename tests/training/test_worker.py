@@ -3,28 +3,19 @@
 import warnings
 from typing import NamedTuple
 
-import numba
 import numpy as np
 import pytest
 import torch
-from ranks import loss_of, network, on_ranks, train, weights
+from ranks import fuse_uncompiled, loss_of, network, on_ranks, train, weights
 from shipped import shipped
 from trainable import TRAINABLE, question, through_a_file
 
 import verify_rates as vr
-from verify_rates._training import fusion
 
 pytestmark = pytest.mark.slow
 
 STEPS, SEED = 14, 3
 ROUNDING = 1e-9  # sums in another order, which Adam's quotient and orthogonalising amplify
-
-
-def fuse_small_models():
-    """In a rank's process.  Python runs the generated loops here, since compiling them all would take many minutes."""
-    fusion.LEAST_WEIGHTS, fusion.LONGEST_PIECE = 0, 20
-    np.seterr(all="ignore")  # the checksum overflows on purpose
-    numba.config.DISABLE_JIT = True
 
 
 def assert_agrees(method, n=4, collective="direct", **changes):
@@ -61,7 +52,7 @@ def assert_agrees(method, n=4, collective="direct", **changes):
     def job(rank):
         warnings.filterwarnings("error", ".*changed outside")
         plain = run(rank, ()), run(rank, (5, 8))
-        fuse_small_models()
+        fuse_uncompiled()
         return plain, (run(rank, ()), run(rank, (5, 8)))
 
     rows = np.broadcast_to(final, (n, 48))
