@@ -8,6 +8,7 @@ import pytest
 import torch
 from ranks import PATIENCE, on_ranks
 from shipped import shipped
+from test_worker import fuse_small_models
 from trainable import question, through_a_file
 
 import verify_rates as vr
@@ -48,6 +49,17 @@ def test_zeros_stay_and_divergence_shows(dtype, count):
     assert rounded(torch.zeros(count), dtype).equal(torch.zeros(count))
     for entry in (math.inf, -math.inf, math.nan):
         assert not rounded(torch.tensor([*count * [1.0], entry]), dtype)[-1].isfinite()
+
+
+def test_the_theorem_of_a_rounded_run():
+    """The figures of the reference.  Entries halfway between two levels have the largest variance."""
+    worst = torch.tensor([127, *127 * [0.5]]), torch.full([128], 1 + 2**-8)
+    for v, dtype, omega in zip(worst, SHORT[:2], (0.002, 2**-16), strict=True):
+        assert 0.98 * omega < (rounded(v, dtype) - v).square().sum() / v.square().sum() <= omega
+    hyper = {"gamma": 0.05, "H": 2, "adam": 0, "alpha": 1, "beta": 0}
+    setting = {"mu": 0.1, "sigma2": 1, "zeta2_star": 1, "workers": 8}
+    assert round(vr.rate("diloco", hyper, **setting).floor, 4) == 0.0363
+    assert round(vr.rate("diloco", hyper | {"compressed": 3}, omega=0.002, **setting).floor, 4) == 0.0364
 
 
 @pytest.mark.parametrize("n", [2, 5])
@@ -98,8 +110,8 @@ def assert_close(moved, exact):
     assert 0 < (moved - exact).norm() < CLOSE * exact.norm()
 
 
-IN_CI = ["co2_adam", "local_sgd", "loscar"]
-OTHERS = "co2 diloco streaming_diloco lasgd fedavg slowmo mt_dao local_momentum decoupled_diloco aet_sgd"
+IN_CI = ["co2", "local_sgd", "loscar"]
+OTHERS = "co2_adam diloco streaming_diloco lasgd fedavg slowmo local_momentum decoupled_diloco aet_sgd"
 
 
 @pytest.mark.exhaustive(in_ci=IN_CI)
@@ -115,6 +127,16 @@ def test_small_updates_arrive_and_a_run_resumes(name):
 
     first, *others = on_ranks(3, job)
     assert all(map(first.equal, others))
+
+
+def test_steps_in_place_leave_the_common_weights_alone():
+    def job(rank):
+        plain = {name: move(name, rank, (torch.int8, range(20))) for name in ("co2", "local_sgd", "lasgd", "loscar")}
+        fuse_small_models()
+        for name, moved in plain.items():
+            assert move(name, rank, (torch.int8, range(9)), (torch.int8, range(9, 20))).equal(moved)
+
+    on_ranks(2, job)
 
 
 class State(NamedTuple):
