@@ -48,7 +48,7 @@ def prepare(model: nn.Module, setting: Setting) -> tuple[nn.Module, torch.optim.
 
 
 class Run:
-    """One rank's training.  It keeps the weights after each round, when all ranks have the same ones."""
+    """One rank's training.  After a whole round, all ranks have the same weights."""
 
     def __init__(self, setting: Setting, seed: int) -> None:
         torch.manual_seed(seed)
@@ -57,12 +57,13 @@ class Run:
         torch.manual_seed(1000 + HOSTS * seed + dist.get_rank())
         self.warm_up_steps = WARM_UP * setting.H * BUDGET / setting.round_seconds
         self.steps = 0
-        self.snapshots = [self._weights()]
+        self.snapshots = {0: self._weights()}  # by the steps
 
-    def take_round(self) -> None:
-        for _ in range(self.setting.H):
+    def take_steps(self, count: int) -> None:
+        """Then keep a snapshot of the weights."""
+        for _ in range(count):
             self._take_step()
-        self.snapshots.append(self._weights())
+        self.snapshots[self.steps] = self._weights()
 
     def _take_step(self) -> None:
         self.steps += 1
@@ -77,11 +78,20 @@ class Run:
         return nn.utils.parameters_to_vector(self.model.parameters()).detach()
 
     def losses_at(self, times: Sequence[float], clock: Sequence[float]) -> list[float]:
-        """Interpolate the loss between the rounds around each time.  ``clock`` has the seconds of each snapshot."""
-        later = np.searchsorted(clock, times)
-        rounds = np.union1d(later - 1, later)
-        losses = [held_out_loss(self.snapshots[k]) for k in rounds]
-        return np.interp(times, np.take(clock, rounds), losses).tolist()
+        """Interpolate the loss between the snapshots around each time.  ``clock`` has the seconds of each."""
+        later, steps = np.searchsorted(clock, times), list(self.snapshots)
+        places = np.union1d(later - 1, later)
+        losses = [held_out_loss(self._mean_weights(steps[k])) for k in places]
+        return np.interp(times, np.take(clock, places), losses).tolist()
+
+    def _mean_weights(self, step: int) -> Tensor:
+        return mean_over_ranks(self.snapshots[step]) if step % self.setting.H else self.snapshots[step]
+
+
+def mean_over_ranks(values: Tensor) -> Tensor:
+    total = values.clone()
+    dist.all_reduce(total)
+    return total / HOSTS
 
 
 @torch.no_grad()

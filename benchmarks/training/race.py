@@ -10,8 +10,9 @@ from ctypes import c_double
 from functools import partial
 
 import numpy as np
+import torch
 import torch.distributed as dist
-from entrants import DDP, PERIODIC, PLAN, Run, Setting
+from entrants import DDP, PERIODIC, PLAN, Run, Setting, mean_over_ranks
 from network import slow_network
 from processes import common_start, on_ranks
 from results import Row, read_rows
@@ -19,7 +20,7 @@ from task import BUDGET, HOSTS, LINK, RACE_SEEDS, read_text
 from tuning import CpuSeconds, candidates
 
 TIMES = np.linspace(0, BUDGET, 16)[1:]  # at which the loss is read
-MOST_LEAD = 2  # rounds that a rank can begin before it needs news from another
+SNAPSHOT_STEPS = 64  # at most, in periodic averaging; a line between its rare averages would overstate its loss
 
 
 def tuned(entrant: str) -> Setting:
@@ -33,14 +34,18 @@ def tuned(entrant: str) -> Setting:
 def train(setting: Setting, seed: int, last_round: c_double) -> Row:
     """Rank 0 ends the run through shared memory, which costs the link nothing.  Evaluation is off the clock."""
     run, clock = Run(setting, seed), [0.0]
+    stride = min(setting.H, SNAPSHOT_STEPS) if setting.entrant == PERIODIC else setting.H
+    lead = 2 if setting.entrant == PLAN else 1  # rounds that a rank can begin before it needs news from rank 0
     start = common_start()
-    while len(clock) <= last_round.value:
-        run.take_round()
+    while run.steps < last_round.value * setting.H:
+        run.take_steps(stride)
         clock.append(time.monotonic() - start)
         if dist.get_rank() == 0 and clock[-2] < BUDGET <= clock[-1]:
-            last_round.value = len(clock) - 1 + MOST_LEAD
+            last_round.value = run.steps // setting.H + lead
     run.finish()
-    return {"losses": run.losses_at(TIMES, clock), "rounds": np.interp(BUDGET, clock, range(len(clock)))}
+    clock = mean_over_ranks(torch.tensor(clock)).tolist()
+    steps = np.interp(BUDGET, clock, list(run.snapshots))
+    return {"losses": run.losses_at(TIMES, clock), "rounds": steps / setting.H}
 
 
 def measure() -> Iterator[Row]:

@@ -74,7 +74,7 @@ def candidates(entrant: str, cpu: CpuSeconds) -> list[Setting]:
 def final_loss(setting: Setting) -> float:
     run, clock = Run(setting, TUNING_SEED), [0.0]
     while clock[-1] < BUDGET:
-        run.take_round()
+        run.take_steps(setting.H)
         clock.append(clock[-1] + setting.round_seconds)
     run.finish()
     (loss,) = run.losses_at([BUDGET], clock)
