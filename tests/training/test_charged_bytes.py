@@ -31,6 +31,7 @@ CASES = {
     "ef_sgd": {"compressor": "topk:60%"},  # it travels as a whole vector in float32
     "cgd": {"compressor": "identity"},
     "loscar": {},
+    "mt_dao": {"K_1": 2, "K_2": 4},  # its moments keep 16 bits
 }
 
 
@@ -70,6 +71,15 @@ def test_all_prices_charge_the_bytes_that_are_sent(name, dtype):
     costs, choice = Costs(method, network, dict), Choice({key: hyper[key] for key in hyper.keys() - {"gamma"}})
     assert costs.bits_per_step(choice)[0] / 8 == pytest.approx(in_traffic)
     assert costs.seconds_per_step(Link(**BYTE_A_SECOND), choice) == pytest.approx(in_traffic)
+
+
+def test_a_comparison_counts_a_warm_up_on_the_same_exchange():
+    """An all-reduce among four sends 1.5 vectors.  They enter the frozen squares, so they are not rounded."""
+    network = Network(compute=0, size="1024:bf16", n=4, collective="direct", compressor="topk:1", **BYTE_A_SECOND)
+    costs, choice = Costs(shipped()["one_bit_adam"], network, dict), Choice({"warmup": 2})
+    sent, _ = costs.bits(choice, np.arange(4))
+    assert np.diff(sent) == pytest.approx([1.5 * 32 * 1024, 1.5 * 32 * 1024, 3 * (32 + 10)])
+    assert costs.seconds(Link(**BYTE_A_SECOND), choice, 3) == pytest.approx(sent[3] / 8)
 
 
 @pytest.mark.exhaustive(in_ci=["3-0.2-8"])

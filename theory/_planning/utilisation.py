@@ -285,7 +285,7 @@ def _scope(network: Network, places: Sequence[str]) -> str:
     where = f"in {listed(list(places))}" if places else f"on {network.n} workers"
     model = f"any {size} model that takes {duration(network.compute)} per batch {where}"
     holds = f"This holds for {model}, if compressing takes no time."
-    return " ".join([holds, _links_in_words(network, places), _how_averaged(network)])
+    return " ".join([holds, _links_in_words(network, places), _how_averaged(network)]).rstrip()
 
 
 def _links_in_words(network: Network, places: Sequence[str]) -> str:
@@ -306,6 +306,8 @@ def _links_in_words(network: Network, places: Sequence[str]) -> str:
 def _how_averaged(network: Network) -> str:
     """A table of links could suggest that a worker sends on all of its links at once."""
     in_turn = ", and a worker sends on one link at a time" * isinstance(network.bandwidth, np.ndarray | list | tuple)
+    if network.collective == DIRECT and not in_turn:
+        return ""
     if network.collective in TRANSPORTS:
         return f"Updates go by {TRANSPORTS[network.collective]}{in_turn}."
     advice = f"The advice is for {TRANSPORTS[DIRECT]}{in_turn}. Only the plan's table"

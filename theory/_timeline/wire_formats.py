@@ -37,5 +37,7 @@ def sent_bits(method: Method, hyper: Hyper, bits: int, collective: str) -> float
 @lru_cache(maxsize=256)
 def _mean_bits(method: Method, hyper: Hyper, bits: int) -> Fraction:
     formats = Formats(method, hyper, bits)
-    widths = [FULL_BITS] if formats.obstacle else formats.dense_bits() or [bits]
-    return mean(Fraction(number_bits(width)) for width in widths)
+    widths = [FULL_BITS] if formats.obstacle else formats.dense_bits()
+    if not widths and getattr(hyper, "warmup", None) == 0:  # only its warm-up may send whole vectors
+        return _mean_bits(method, hyper._replace(warmup=1), bits)
+    return mean(Fraction(number_bits(width)) for width in widths or [bits])
