@@ -26,6 +26,7 @@ from results import Row, read_rows
 from torch import Tensor
 
 import verify_rates as vr
+from verify_rates._training import buffers
 
 H, LEARNING_RATE, TAU, SHARE = 8, 1e-3, 2, 0.01
 WARM_STEPS, TIMED_STEPS, REPEATS = 2 * H + 2, 2 * H, 3
@@ -120,6 +121,7 @@ def train(case: str, loop: str, width: int) -> dict[str, float]:
     sizes = list(map(math.prod, shapes))
     noise = torch.randn(2 * NOISE_ENTRIES, generator=torch.Generator().manual_seed(0))
     gc.collect()
+    buffers.spare.clear()  # of the small run
     LIBC.malloc_trim(0)
     memory_before = memory("VmRSS")
 
