@@ -80,13 +80,14 @@ def test_the_bound_is_reached_on_the_slowest_quadratic():
     assert proved.bound == pytest.approx(proved.mean, rel=0.05)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_the_class_has_the_constants_of_each_worker():
     history = run("ef_sgd", LOGISTIC, {"gamma": 0.1}, steps=3, seeds=1, compressor="topk:10")
     constants = history.setup.problem.constants
     statement = vr.guarantee(history).rate.statement
     assert constants.L < constants.L_max <= statement["L"] <= constants.L_max * 1.0001
-    assert constants.sigma2_star < constants.sigma2_sup <= statement["sigma2"]
+    assert statement["expected_smoothness"] > 0
+    assert 2 * constants.sigma2_star <= statement["sigma2"] < constants.sigma2_sup
     assert constants.zeta2_star <= statement["zeta2_star"]
     assert 0.3333 < statement["compressor"]["delta"] <= 1 / 3
 
