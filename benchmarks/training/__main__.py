@@ -3,7 +3,7 @@
 python benchmarks/training            overhead, prices, race and report
 python benchmarks/training PART ...   some of these, or the tuning, whose stored outcome the race uses
 
-It needs Linux, 5 GB of memory and an idle machine.  The slow network needs root, iproute2, ping and iperf3.
+It needs Linux, 8 GB of memory and an idle machine.  The slow network needs root, iproute2, ping and iperf3.
 The race and its tuning read their text with the program bible, of Debian's package bible-kjv.
 The report renews the figure and the tables of docs/findings/training.md, but not its prose.
 """
