@@ -6,16 +6,15 @@ from typing import NamedTuple
 
 import pytest
 import torch
-from ranks import PATIENCE, on_ranks
+from ranks import PATIENCE, fuse_uncompiled, on_ranks
 from shipped import shipped
-from test_worker import fuse_small_models
 from trainable import question, through_a_file
 
 import verify_rates as vr
 from verify_rates._training import collectives
 from verify_rates._training.mailbox import Mailbox
 from verify_rates._training.rounding import Rounding
-from verify_rates.solvers._weight_exchange import number_bits
+from verify_rates.solvers._weight_exchange import Formats, number_bits
 
 pytestmark = pytest.mark.slow
 
@@ -132,7 +131,7 @@ def test_small_updates_arrive_and_a_run_resumes(name):
 def test_steps_in_place_leave_the_common_weights_alone():
     def job(rank):
         plain = {name: move(name, rank, (torch.int8, range(20))) for name in ("co2", "local_sgd", "lasgd", "loscar")}
-        fuse_small_models()
+        fuse_uncompiled()
         for name, moved in plain.items():
             assert move(name, rank, (torch.int8, range(9)), (torch.int8, range(9, 20))).equal(moved)
 
@@ -184,12 +183,35 @@ def test_no_factor_hides_the_weights():
     on_ranks(2, job)
 
 
-def test_adams_moments_keep_their_small_entries():
+def mime_step(s, w, h, t):
+    g = vr.grad(w, s.x)
+    mean = vr.mean(w, g)
+    z = 0.5 * s.z + vr.times(w, mean, mean)
+    return s._replace(x=s.x - h.gamma * vr.divide(w, g + vr.spread(w, mean), vr.spread(w, vr.sqrt(w, z))), z=z)
+
+
+def sign_step(s, w, h, t):
+    return s._replace(x=s.x - h.gamma * vr.spread(w, vr.sign(w, vr.mean(w, vr.grad(w, s.x)))))
+
+
+def scaled_sum_step(s, w, h, t):
+    z = 1.0 * s.z + vr.mean(w, vr.grad(w, s.x))
+    return s._replace(x=s.x - h.gamma * vr.spread(w, z), z=z)
+
+
+@pytest.mark.parametrize(("step", "bits"), [(mime_step, 16), (sign_step, 16), (scaled_sum_step, 32)])
+def test_a_delicate_mean_of_a_users_step_keeps_more_bits(step, bits):
+    method = vr.method(state=State, hyper=Hyper, start=("x",))(step)
+    assert set(Formats(method, method.hypers(gamma=0.1), 8).dense_bits()) == {bits}
+
+
+@pytest.mark.parametrize("name", ["mt_dao", "adam"])
+def test_adams_moments_keep_their_small_entries(name):
     def job(rank):
         sizes = 10.0 ** -(torch.arange(len(START)) % 6)
-        exact = move("mt_dao", rank, (None, range(12)), sizes=sizes)
+        exact = move(name, rank, (None, range(12)), sizes=sizes)
         for dtype in (torch.int8, torch.float16):
-            assert_close(move("mt_dao", rank, (dtype, range(12)), sizes=sizes), exact)
+            assert_close(move(name, rank, (dtype, range(12)), sizes=sizes), exact)
 
     on_ranks(2, job)
 

@@ -176,6 +176,10 @@ def decide(
     shares = utilisation(network, grid["H"], may_overlap=any(grid["tau"]), least_batches=tried[0], places=names)
     if early:
         early(shares)
+    if advice := shares.advice:
+        advised = {"H": advice.batches // tried[0], "tau": int(advice.overlaps)}
+        if unlisted := " and ".join(name for name in over or {} if advised[name] not in grid[name]):
+            notes.append(f"the advice chooses its own {unlisted}; your values are for the comparison of methods.")
     ending = next_step(network, shares.advice, tried[0], may_overlap=any(grid["tau"])) if shares.advice else None
     name = problem if isinstance(problem, str) else problem.name
     inputs = _inputs(task, name, network, places, grid)

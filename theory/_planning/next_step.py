@@ -86,7 +86,7 @@ def _command(network: Network, advice: Advice, accumulate: int, may_overlap: boo
     # DiLoCo takes local steps of AdamW, so CO2 gets Adam too.  The first method sets the target.
     rivals = [f"co2_adam({co2})", "dd_ef_sgd"] if may_overlap else [f"co2_adam({co2},tau=0)", "ef_sgd"]
     methods = [f"diloco({diloco})", *rivals]
-    methods = ["adam", *methods] if _is_synchronous(network, advice, H) else [*methods, "adam"]
+    methods = ["adam", *methods] if _is_synchronous(advice, H) else [*methods, "adam"]
     flags = [f"--{name} {shlex.quote(str(value))}" for name, value in options.items()]
     return _in_lines(["verify-rates compare", *map(shlex.quote, methods), *flags], ending=" \\")
 
@@ -100,13 +100,13 @@ def _quantiser(network: Network, advice: Advice) -> str | None:
     return f"rounded:{advice.bits}" if advice.bits < _format_bits(network, advice) else None
 
 
-def _is_synchronous(network: Network, advice: Advice, H: int) -> bool:
-    """Whether DiLoCo has nothing to save."""
-    return H == 1 and not advice.overlaps and not _quantiser(network, advice)
+def _is_synchronous(advice: Advice, H: int) -> bool:
+    """Whether DiLoCo has nothing to save.  Adam's gradients need at least 16 bits."""
+    return H == 1 and not advice.overlaps and advice.bits >= 16
 
 
 def _optimizer(network: Network, advice: Advice, H: int) -> str:
-    is_synchronous = _is_synchronous(network, advice, H)
+    is_synchronous = _is_synchronous(advice, H)
     method, hyper = ("adam", {}) if is_synchronous else ("diloco", _round_settings(H, advice.overlaps))
     options = []
     if quantiser := _quantiser(network, advice):

@@ -112,3 +112,13 @@ def test_a_place_that_is_named_twice_leads_to_regions(tmp_path):
     asked = ["plan", "--size", "350M:bf16", "--compute", "0.6s", "--workers", "8", "--network"]
     assert REGIONS in CliRunner().invoke(main, [*asked, f"{file}:us,us,us,us,eu,eu,eu,eu"]).output
     assert "every 20 batches" in CliRunner().invoke(main, [*asked, str(file), "--collective", REGIONS]).output
+
+
+def test_adam_is_not_advised_in_8_bits():
+    method, hyper, options = run_last_line(str(vr.plan(**NETWORK, accumulate=100, over={"tau": [0]})))
+    assert (method, hyper["H"], options) == ("diloco", 1, {"wire_dtype": 8})
+
+
+def test_the_advice_names_the_bits_of_its_model_and_the_values_that_it_does_not_take():
+    text = str(vr.plan(**NETWORK, over={"H": [1000], "tau": [0]}))
+    assert "700 MB model in 16 bits" in text and "chooses its own H;" in text

@@ -48,7 +48,7 @@ class OwnModels(NamedTuple):
 
 @vr.method(state=WithMomentum, hyper=StepSize)
 def feedback_with_momentum(s, w, h, t):
-    """The method of the README."""
+    """Error feedback with momentum."""
     m = 0.5 * s.m + vr.grad(w, s.x)
     p = s.e + h.gamma * m
     sent = vr.compress(w, p)
