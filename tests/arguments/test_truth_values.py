@@ -67,7 +67,7 @@ def put(value: Any, path: tuple[Any, ...], new: Any) -> Any:
     return type(value)(put(item, path[1:], new) if k == path[0] else item for k, item in enumerate(value))
 
 
-@pytest.mark.exhaustive(in_ci=["11-certify_chain", "20-ef21_groups", "8-contraction"])
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "given", "options"), CALLS, ids=[f"{i}-{name}" for i, (name, *_) in enumerate(CALLS)])
 def test_true_is_no_number(name, given, options):
     call = (given, options)

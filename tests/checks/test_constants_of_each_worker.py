@@ -162,7 +162,7 @@ PAIRS = {
 }
 
 
-@pytest.mark.exhaustive(in_ci=["an assumption for each worker"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PAIRS)
 def test_a_true_bound_is_approached_and_not_beaten(name):
     theorem, true, _ = PAIRS[name]
@@ -172,7 +172,7 @@ def test_a_true_bound_is_approached_and_not_beaten(name):
     assert found.coverage.largest > 0.3
 
 
-@pytest.mark.exhaustive(in_ci=["smoothness"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", PAIRS)
 def test_a_false_bound_has_a_witness_that_replays_and_a_script(name, tmp_path):
     theorem = PAIRS[name][0](PAIRS[name][2])

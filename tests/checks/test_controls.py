@@ -71,7 +71,6 @@ def test_the_last_iterate_has_no_rate_on_nonconvex_functions():
     assert_script_agrees(result)
 
 
-@pytest.mark.exhaustive
 def test_proximal_gradient_steps_are_not_accelerated():
     result, _ = checked(replace(PAIRS["ista"][0], bound="2*L*R2/N**2"))
     assert result.witness["point"]["N"] >= 9

@@ -93,7 +93,7 @@ def test_a_theorem_is_told_from_its_damaged_copy(name):
     assert checked(name, replace(true, bound=damaged_bound, expect="fails")).verdict is Verdict.REFUTED
 
 
-@pytest.mark.exhaustive(in_ci=["3*N-Verdict.REFUTED-constant1"])
+@pytest.mark.slow
 @pytest.mark.parametrize("constant", [{"L": "0.002"}, {"L": "5000"}, {"mu": "5"}])
 @pytest.mark.parametrize(("power", "verdict"), [("2*N", Verdict.CONSISTENT), ("3*N", Verdict.REFUTED)])
 def test_a_claim_may_fix_a_constant_far_from_one(constant, power, verdict):

@@ -200,7 +200,7 @@ def test_a_step_limit_of_a_convex_claim_in_a_papers_letters_is_tested():
     assert "negative curvature" not in finding.sentence
 
 
-@pytest.mark.exhaustive(in_ci=["code takes a tenth of the step", "law with sqrt(mu L) for mu", "law with sqrt(tau)"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [*FAULTS, *UNSEEN])
 def test_planted_faults_are_contradicted(name):
     law = (FAULTS | UNSEEN)[name].law()

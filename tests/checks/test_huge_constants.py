@@ -52,7 +52,6 @@ def test_a_true_order_is_not_refuted_by_its_constant(name):
     assert checked(TRUE[name]).verdict is Verdict.INCONCLUSIVE
 
 
-@pytest.mark.exhaustive(in_ci=["fast_factor", "floor", "tiny_factor"])
 @pytest.mark.parametrize("name", FALSE)
 def test_a_false_order_is_refuted_for_its_reason(name):
     false, reason = FALSE[name]
@@ -61,7 +60,6 @@ def test_a_false_order_is_refuted_for_its_reason(name):
     assert result.replay().reproduced
 
 
-@pytest.mark.exhaustive(in_ci=["limited_kappa", "tied_to_n", "tiny_step"])
 @pytest.mark.parametrize("name", TRUE | ENDING_GROWTH)
 def test_an_attack_refutes_no_true_order(name):
     record = attack((TRUE | ENDING_GROWTH)[name], points=2)

@@ -63,7 +63,7 @@ def test_a_report_shows_the_letters_of_the_paper():
     assert formula_rows(replace(claim, bound="F0/N")) == [formula_rows(theorem("F0/N", letters={}, lets={}))[0]]
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_a_letter_has_one_meaning_in_the_whole_report(tmp_path):
     claim = vr.Claim(
         "mine.1",

@@ -111,14 +111,14 @@ def test_a_sample_of_all_workers_is_gradient_descent(n):
     assert result.verdict in (Verdict.HOLDS, Verdict.CERTIFIED)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_a_false_claim_about_groups_is_refuted():
     method = vr.method(state=OwnModels, hyper=Step)(descent_in_pairs)
     result = checked(method, "distance", "R2/N**2", lets={"gamma": "1/L"}, setting=vr.Setting(per_worker=True))
     assert result.verdict is Verdict.REFUTED
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_a_false_claim_about_added_noise_is_refuted():
     result = checked(
         vr.method(state=OneModel, hyper=Shaken)(shaken_descent),

@@ -62,13 +62,7 @@ def refusals(tmp_path_factory):
     return json.loads(done.stdout)
 
 
-@pytest.mark.exhaustive(
-    in_ci=[
-        "contraction local_sgd gamma=0.1/L H=1e6 --mu 0.1",
-        "rate local_sgd gamma=0.1/L H=1e6 --mu 0.1 --sigma2 1 --workers 4",
-        "simulate gd gamma=0.1 --steps 5 --problem network(hidden=1e9)",
-    ]
-)
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="the cap on memory is Linux's")
 @pytest.mark.parametrize("line", ABSURD)
 def test_an_absurd_size_is_refused_by_an_estimate(refusals, line):

@@ -66,7 +66,7 @@ def test_parts_of_counted_work_stay_silent():
     assert progress.status == progress.Status()
 
 
-@pytest.mark.exhaustive(in_ci=["<lambda>-settings tried"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("work", "words"),
     [

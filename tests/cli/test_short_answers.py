@@ -86,9 +86,7 @@ def test_no_main_command_is_forgotten():
         assert any("--details" in option.opts for option in main.commands[name].params)
 
 
-@pytest.mark.exhaustive(
-    in_ci=["conforms train.py:optimiser mine gamma=0.1 H=1 --from mine.py", "line5", "line9", "line11"]
-)
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ANSWERS)
 def test_a_main_command_answers_first_and_fits_a_screen(run, line):
     done = run(line)
@@ -117,7 +115,7 @@ def test_a_short_rate_keeps_all_its_assumptions():
 @pytest.mark.parametrize(
     "name",
     [
-        pytest.param(name, marks=pytest.mark.exhaustive if index % 8 else pytest.mark.slow)
+        pytest.param(name, marks=pytest.mark.slow if index % 8 else pytest.mark.slow)
         for index, name in enumerate(stored_names())
     ],
 )

@@ -135,6 +135,6 @@ def test_make_verify_ends_with_a_sentence(tmp_path, code, says, fails):
     assert says in done.stdout and bool(done.returncode) == fails
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_make_install_brings_pytest(tmp_path):
     assert "--editable . pytest" in output("make", "-n", "install", f"VENV={tmp_path}", cwd=ROOT).stdout

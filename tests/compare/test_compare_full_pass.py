@@ -50,7 +50,7 @@ def test_added_noise_has_no_full_pass():
 
 
 @pytest.mark.parametrize(
-    "engine", [pytest.param("numpy", marks=pytest.mark.slow), pytest.param("numba", marks=pytest.mark.exhaustive)]
+    "engine", [pytest.param("numpy", marks=pytest.mark.slow), pytest.param("numba", marks=pytest.mark.slow)]
 )
 @pytest.mark.parametrize("family", ["logistic", "mixture", "embedding", "phase_retrieval", "network"])
 def test_full_passes_give_the_run_of_the_problem_without_a_batch(family, engine):

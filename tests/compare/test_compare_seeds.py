@@ -67,7 +67,7 @@ def test_a_long_lead_with_a_wide_interval_is_undecided():
     assert "tie" not in text
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 @pytest.mark.parametrize("schedule", ["constant", "linear"])
 def test_more_seeds_replace_the_time_and_its_trace_unless_the_user_has_fixed_them(schedule, monkeypatch):
     monkeypatch.setattr(tie_breaks, "WIDE", 1)

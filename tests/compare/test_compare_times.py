@@ -39,7 +39,7 @@ def test_only_sampled_stragglers_are_waited_for():
     assert straggling(sampled=2).seconds_per_step("gd", {}) == pytest.approx(1.5 + 0.75, rel=SIMULATED)
 
 
-@pytest.mark.exhaustive(in_ci=["gd-hyper2-more2"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "hyper", "more"),
     [("dpsgd", {"H": 2, "tau": 1}, {}), ("oldsgd", {"H": 2}, {"topology": "ring"}), ("gd", {}, {"collective": "ring"})],

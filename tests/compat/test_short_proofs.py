@@ -33,7 +33,7 @@ def short(name):
     return short_proof(answer(name).proof)
 
 
-@pytest.mark.exhaustive(in_ci=["gd"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CASES)
 def test_the_independent_checker_accepts_the_weights_and_the_bound(name):
     factor, constant, offset, floor, *_ = short(name).bound

@@ -27,13 +27,7 @@ def slow(*case):
     return pytest.param(*case, marks=pytest.mark.slow)
 
 
-@pytest.mark.exhaustive(
-    in_ci=[
-        "gd-quadratic(mu=0, sigma2=1)-hyper1-options1",
-        "gd-quadratic(mu=1, sigma2=1, noise=two_point)-hyper11-options11",
-        "local_sgd-quadratic(mu=0, sigma2=1, zeta2_star=1)-hyper12-options12",
-    ]
-)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "problem", "hyper", "options"),
     [

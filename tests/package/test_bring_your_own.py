@@ -295,7 +295,7 @@ def test_a_wrong_delta_is_no_refutation(theory):
     assert verdicts(file, "t.cgd")[0][0] is Verdict.INCONCLUSIVE
 
 
-@pytest.mark.exhaustive(in_ci=["edit0-L is declared as 0.9, but at least 1 was measured at x = ("])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("edit", "said"),
     [
@@ -530,7 +530,7 @@ BAD = {
 }
 
 
-@pytest.mark.exhaustive(in_ci=["compressor of a shipped name", "topology of a shipped name", "value that fails"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BAD)
 def test_bad_input_is_one_sentence(name, theory):
     args, edits, said = BAD[name]

@@ -9,7 +9,7 @@ from verify_rates._pages import mathml
 from verify_rates._pages.methods import rule_of
 
 
-@pytest.mark.exhaustive(in_ci=["adam", "bi2clip", "zero_one_adam"])
+@pytest.mark.slow
 @pytest.mark.parametrize("method", [*shipped().values(), *splitting().values()], ids=lambda method: method.name)
 def test_no_command_is_left_as_text(method):
     rule = rule_of(method)

@@ -132,7 +132,7 @@ def test_a_bound_in_seconds_stands_beside_a_hard_function(slug):
         assert point.tuned < seconds <= point.bound
 
 
-@pytest.mark.exhaustive(in_ci=["decoupled_diloco", "demo", "lasgd"])
+@pytest.mark.slow
 @pytest.mark.parametrize("slug", EXPERIMENTS)
 def test_the_figure_has_the_best_batches_with_their_intervals_and_the_hard_functions(slug):
     experiment, stored = EXPERIMENTS[slug], Stored(slug)

@@ -109,7 +109,7 @@ def test_gradients_are_those_of_the_values_in_every_coordinate(made, spec):
         assert np.abs(differences(lambda y, i=i: kernel(f.slots, i, y), x) - g[i]).max() <= RTOL_DIFFERENCE * scale
 
 
-@pytest.mark.exhaustive(in_ci=["16-ridge_dual-0.5", "3-phase_retrieval", "6-factorisation-False-2"])
+@pytest.mark.slow
 @each
 def test_constants_pass_the_spot_checks(made, spec):
     assert check_constants(made[json.dumps(spec)], np.random.default_rng(5), draws=100) == []
@@ -609,7 +609,7 @@ def test_a_gradient_that_is_off_in_one_coordinate_is_seen(made, spec):
     assert np.abs(differences(lambda y: kernel(f.slots, 0, y), x) - g).max() > RTOL_DIFFERENCE * scale
 
 
-@pytest.mark.exhaustive(in_ci=["0-phase_retrieval"])
+@pytest.mark.slow
 @of_each(LOCAL[::2])  # every local family once
 def test_wrong_gradients_and_minima_of_local_families_are_caught(made, spec):
     f = made[json.dumps(spec)]

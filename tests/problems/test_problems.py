@@ -92,13 +92,13 @@ class Declaring:
 # --- constants -------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["1-quadratic", "6-one_minus_cos", "7-one_minus_cos"])
+@pytest.mark.slow
 @each
 def test_constants_pass_the_spot_checks(made, spec):
     assert check_constants(made[json.dumps(spec)], np.random.default_rng(5)) == []
 
 
-@pytest.mark.exhaustive(in_ci=["L-5-huber", "L-7-one_minus_cos", "L_max-6-one_minus_cos"])
+@pytest.mark.slow
 @each
 @pytest.mark.parametrize("constant", ["L", "L_max"])
 def test_an_L_of_nine_tenths_is_caught(made, spec, constant):
@@ -107,7 +107,7 @@ def test_an_L_of_nine_tenths_is_caught(made, spec, constant):
     assert constant in {f.what for f in check_constants(wrong, points=2, draws=20)}
 
 
-@pytest.mark.exhaustive(in_ci=["1-quadratic", "2-quadratic", "7-one_minus_cos"])
+@pytest.mark.slow
 @each
 def test_a_mu_that_is_too_large_is_caught(made, spec):
     problem = made[json.dumps(spec)]
@@ -116,7 +116,7 @@ def test_a_mu_that_is_too_large_is_caught(made, spec):
     assert {"mu", "mu_min"} <= {f.what for f in check_constants(wrong, draws=20)}
 
 
-@pytest.mark.exhaustive(in_ci=["0-zeta2_sup-0.99", "4-zeta2_star-0.99", "6-zeta2_sup-0.8"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("spec", "constant", "factor"),
     [
@@ -372,7 +372,7 @@ def test_without_a_regulariser_the_minimiser_is_said_to_be_unknown():
 # --- noise, kernels, records -----------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["True-5-huber", "True-7-one_minus_cos"])
+@pytest.mark.slow
 @each
 @pytest.mark.parametrize("exact", [True, False])
 def test_kernels_equal_the_array_code(made, spec, exact):

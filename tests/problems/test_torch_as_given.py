@@ -161,7 +161,6 @@ LOSSES = {
 } | {"in_a_partial": lambda module: functools.partial(with_penalty, module=module)}
 
 
-@pytest.mark.exhaustive(in_ci=["of_a_kept_activation", "of_a_pruned_weight", "with_a_hook_that_reads_the_weight"])
 @pytest.mark.parametrize("kind", LOSSES)
 def test_penalties_and_hooks_give_the_steps_of_a_plain_loop_also_in_another_process(kind):
     module, pair = network(), samples(1)

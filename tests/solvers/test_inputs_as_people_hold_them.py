@@ -88,7 +88,7 @@ def test_a_file_of_edges_may_begin_with_counts(tmp_path, first):
         get_topology(file)
 
 
-@pytest.mark.exhaustive(in_ci=["natural"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "name", ["low_rank:2", "natural", "logarithmic", "rounded", "dct_topk(2, 7)", "dct_topk(1, 1)"]
 )

@@ -53,7 +53,7 @@ def vectors(d=11):
 # --- constants -------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["11-randk(k=3)", "3-randk(k=3)", "3-randk(k=3, scaled=true)"])
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", MEMBERS)
 @pytest.mark.parametrize("d", [3, 11])
 def test_declared_class_survives_the_search(spec, d):
@@ -76,7 +76,7 @@ class Claims:
         return getattr(self.inner, name)
 
 
-@pytest.mark.exhaustive(in_ci=["inner1-constants1-delta", "inner2-constants2-unbiased", "inner5-constants5-delta"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("inner", "constants", "found"),
     [

@@ -102,7 +102,7 @@ def test_a_strategy_that_samples_is_refused():
 # --- rounds ----------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["5-True"])
+@pytest.mark.slow
 @pytest.mark.parametrize("every_step", [False, True])
 @pytest.mark.parametrize("H", [5, 7, 10, pytest.param(50, marks=pytest.mark.slow)])
 def test_rounds_of_any_length(H, every_step):
@@ -139,7 +139,7 @@ def test_a_round_beyond_the_limit_is_refused():
         vr.read(partial(rounds, H=1100))
 
 
-@pytest.mark.exhaustive(in_ci=["3e-06"])
+@pytest.mark.slow
 @pytest.mark.parametrize("gamma", [1e-4, 3e-6, 1e-4 / math.pi])
 def test_the_period_at_small_step_sizes(gamma):
     assert "repeats after 1," in vr.read(partial(descent, step_size=lambda t: gamma, beta=0.9)).doc

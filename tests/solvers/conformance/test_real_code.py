@@ -164,7 +164,7 @@ def test_float32_has_its_own_tolerance(examples):
     assert not vr.conforms(examples.adamw, "adam", {"gamma": 0.0101, "wd": 0.1}, dtype="float32")
 
 
-@pytest.mark.exhaustive(in_ci=["conforms examples/real_code.py gd gamma=1-FILE.py:NAME"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "why"),
     [

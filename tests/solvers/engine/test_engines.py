@@ -391,7 +391,7 @@ def test_narrow_binary_rows_as_lists_and_as_bits(monkeypatch, family, as_bits):
         assert out[d:].tolist() == [7.0] * 8
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_arrays_of_a_step_may_outgrow_the_room_of_the_world(without_graphs):
     for n in (2, world.ROOM // 100, world.ROOM // 50 + 1):  # all fit, some fit, and none of the workers' arrays fits
         problem = get_problem("quadratic", n=n, d=50)

@@ -104,7 +104,7 @@ def random_step(seed, s, w, h, t):
     return Fields(pick(shared), pick(shared), pick(own), pick(own), pick(own), q)
 
 
-@pytest.mark.exhaustive(in_ci=["2"])
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 def test_random_steps_agree_with_whole_arrays(seed):
     method = Method(

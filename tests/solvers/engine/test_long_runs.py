@@ -108,7 +108,7 @@ HARD = [
 ]
 
 
-@pytest.mark.exhaustive(in_ci=["0.1/sqrt(t+1)", "0.999**t/L", "Abs(t-5)"])
+@pytest.mark.slow
 @pytest.mark.parametrize("text", USUAL + HARD)
 def test_a_schedule_has_the_same_bits_at_once_as_step_by_step(text, monkeypatch):
     if text in USUAL:
@@ -124,7 +124,7 @@ def test_a_schedule_fails_only_at_a_step_that_is_run(text):
         value(text).first(6)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_memory_does_not_grow_with_workers_times_features():
     rows, d, n = 1000, 40_000, 100
     data = sparse.random_array((rows, d), density=3 / d, rng=0), np.arange(rows) % 2

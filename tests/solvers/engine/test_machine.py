@@ -105,7 +105,7 @@ def random_program(seed):
     return method_of("random", step, Fields, start=("x", "y", "a"))
 
 
-@pytest.mark.exhaustive(in_ci=["0"])
+@pytest.mark.slow
 @pytest.mark.parametrize("first", range(0, 64, 16))
 def test_random_programs_agree_with_numpy(first):
     for seed in range(first, first + 16):

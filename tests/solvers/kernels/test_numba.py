@@ -55,7 +55,7 @@ def test_a_generator_has_the_layout_that_we_write():
     assert draw(rows) == (numpys.random(), numpys.standard_normal())
 
 
-@pytest.mark.exhaustive(in_ci=["MT19937"])
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", [np.random.PCG64, np.random.PCG64DXSM, np.random.MT19937])
 def test_a_block_of_draws_is_numpys(kind):
     ours, numpys = (np.random.Generator(kind(5)) for _ in range(2))

@@ -98,7 +98,7 @@ def test_reference_values_have_certificates(method, hyper, problem, constant, fl
     assert "for every k >= 1" in confirm_rate(certificate_of(answer), method)
 
 
-@pytest.mark.exhaustive(in_ci=["muloco"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["streaming_diloco", "hierarchical_diloco", "diloco", "muloco", "fedadam"])
 def test_catalogue_methods_have_a_rate_at_their_defaults(name):
     answer = rate(name, {"gamma": 1e-3}, d=4, **ALIKE)
@@ -497,7 +497,7 @@ def test_weight_decay_is_refused_since_it_leaves_any_gradient():
     assert x == pytest.approx(1 / 0.1)
 
 
-@pytest.mark.exhaustive(in_ci=["0-0.5-0.3"])
+@pytest.mark.slow
 @pytest.mark.parametrize(("beta", "theta"), [(0.9, 0.95), (0.9, 0.999), (0.5, 0.3), (0, 0.9)])
 @pytest.mark.parametrize("corrected", [0, 1])
 def test_adams_own_steps_obey_what_the_proof_takes_of_them(beta, theta, corrected):
@@ -519,7 +519,7 @@ def test_adams_own_steps_obey_what_the_proof_takes_of_them(beta, theta, correcte
     assert corrected or abs(u[-1]) > 0.95 * quotient.most
 
 
-@pytest.mark.exhaustive(in_ci=["1e-05-0.999-0-0.197"])
+@pytest.mark.slow
 @SLOW
 @pytest.mark.parametrize(
     ("gamma", "beta", "corrected", "floor"),

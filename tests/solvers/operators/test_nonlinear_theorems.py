@@ -229,7 +229,7 @@ def ratio_of_a_run(name, point, distance, rare):
     return (np.cumsum(sizes) / k / bound).max()
 
 
-@pytest.mark.exhaustive(in_ci=["signum-0.001953125-300.0-4"])
+@pytest.mark.slow
 @pytest.mark.parametrize(("L", "c", "d"), [(2.0**10, 1e-3, 25), (2.0**-9, 300.0, 4)])
 @pytest.mark.parametrize("name", DIRECTIONS)
 def test_runs_stay_below_the_printed_bound_and_come_near_it(name, L, c, d):

@@ -140,7 +140,7 @@ class ByARoot(vr.Operator):
         yield (a.u - np.sqrt(self.c) * a.v) @ (a.v - a.u)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_a_declaration_may_give_its_numbers_to_numpy():
     method = after_the_mean(ByARoot(0.25))
     found = vr.rate(method, {"gamma": 0.1}, mu=0.5, workers=1)

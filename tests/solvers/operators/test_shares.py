@@ -262,7 +262,7 @@ def share_reached(loop, hyper, L, found, distance):
     return reached
 
 
-@pytest.mark.exhaustive(in_ci=["scaled-0.01", "scaled-100", "unequal-100"])
+@pytest.mark.slow
 @pytest.mark.parametrize("L", [0.01, 100])
 @pytest.mark.parametrize("name", questions(1))
 def test_a_plain_loop_stays_below_the_bound(name, L):

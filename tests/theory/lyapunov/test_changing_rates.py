@@ -97,7 +97,7 @@ def test_sampled_means_are_the_same_method_in_rates_and_worst_cases():
     assert cases[0].upper <= of_means.bound(2)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 @pytest.mark.parametrize("sampled", [None, 2])
 def test_a_worst_case_with_two_sampled_vectors_lies_between_runs_and_the_rate(sampled):
     hyper, problem = {"gamma": 0.2, "H": 1}, USUAL | {"sampled": sampled}

@@ -57,7 +57,7 @@ NUMERICAL = {
 }
 
 
-@pytest.mark.exhaustive(in_ci=["claim", "plain", "plan"])
+@pytest.mark.slow
 @pytest.mark.parametrize("path", CERTIFIED)
 def test_every_path_asks_the_checker(path, monkeypatch):
     answer = CERTIFIED[path]()

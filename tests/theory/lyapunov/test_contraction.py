@@ -77,7 +77,7 @@ def test_compressed_gd(gamma):
     assert_tight(contraction("cgd", {"gamma": gamma}, mu=MU, n=1, compressor={"delta": 1 - EPS}), truth)
 
 
-@pytest.mark.exhaustive(in_ci=["0.1-0.25-1", "0.1-0.81-1", "0.1-0.81-any"])
+@pytest.mark.slow
 @pytest.mark.parametrize("n", [1, 2, "any"])
 @pytest.mark.parametrize(("mu", "eps"), [(0.1, 0.25), (0.1, 0.81), (0.01, 0.25), (0.5, 0.04)])
 def test_error_feedback(n, mu, eps):

@@ -157,7 +157,7 @@ def test_schedule_free_sgd_has_a_bound_for_its_last_state():
     assert "function_gap" in confirm(certificate_of(found))
 
 
-@pytest.mark.exhaustive(in_ci=["gd-hyper0-problem0", "gd-hyper1-problem1", "gd-hyper3-problem3"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "hyper", "problem"),
     [

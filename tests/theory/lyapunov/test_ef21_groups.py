@@ -54,7 +54,7 @@ def test_unequal_workers_are_worse_than_their_average(a, b, eps):
     assert found.lower > rho(L, mu, eps) * (1 + 5e-4)
 
 
-@pytest.mark.exhaustive(in_ci=["a0-b0-0.25"])
+@pytest.mark.slow
 @pytest.mark.parametrize(("a", "b", "eps"), UNEQUAL)
 def test_the_text_says_these_numbers(a, b, eps):
     text = (Path(__file__).parents[3] / "docs" / "findings" / "exact_tables.md").read_text()
@@ -64,7 +64,7 @@ def test_the_text_says_these_numbers(a, b, eps):
     assert row in text, row
 
 
-@pytest.mark.exhaustive(in_ci=["a0-b0-0.25"])
+@pytest.mark.slow
 @pytest.mark.parametrize(("a", "b", "eps"), UNEQUAL)
 def test_short_steps_see_the_average_alone(a, b, eps):
     """Derived: at short steps sqrt(rho) is the largest root of z^2 - (1 - s - gamma (1+s) mean mu) z - s."""

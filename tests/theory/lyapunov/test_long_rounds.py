@@ -121,7 +121,7 @@ def test_other_long_rounds_are_refused(method, hyper, problem, words):
 # --- contractions ----------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_the_contraction_of_local_steps_is_that_of_a_quadratic():
     answer = vr.contraction("local_sgd", {"gamma": 0.02, "H": 300}, mu=0.1)
     assert answer.lower <= 0.998**600 <= answer.upper <= answer.lower + 2e-4

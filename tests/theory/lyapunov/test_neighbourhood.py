@@ -98,7 +98,7 @@ def test_bad_sizes(size):
         vr.neighbourhood("local_sgd", {"gamma": 0.2, "H": 2}, mu=MU, zeta2_star=size)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_the_command_gives_the_numbers_of_the_manual_and_a_certificate(tmp_path):
     asked = ["contraction", "local_sgd", "gamma=0.2/L", "H=4", "--mu", "0.1", "--zeta2-star", "1"]
     done = CliRunner().invoke(main, [*asked, "--json"])

@@ -35,7 +35,7 @@ def three_digits(value):
 # --- instances that come near the floor -------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["gossip_sgd-hyper4-problem4"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "hyper", "problem"),
     [
@@ -79,7 +79,7 @@ def test_a_kinked_function_comes_near_the_floor_of_local_sgd(H, ratio):
     assert 1 <= floor / reached <= ratio
 
 
-@pytest.mark.exhaustive(in_ci=["cgd-hyper5-problem5-0.64"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "hyper", "problem", "share"),
     [
@@ -191,7 +191,7 @@ def test_delayed_error_feedback_stays_below_its_closed_form(delta, tau):
         assert 0.045 <= found.bound(N) / closed_form <= 0.985
 
 
-@pytest.mark.exhaustive(in_ci=["2-0.1"])
+@pytest.mark.slow
 @pytest.mark.parametrize("mu", [0.5, 0.1, 0.01])
 @pytest.mark.parametrize("H", [2, 6])
 def test_local_sgd_stays_below_its_closed_form_on_a_grid(mu, H):
@@ -216,7 +216,7 @@ def test_delayed_sgd_has_the_floor_of_a_quadratic_nearly_up_to_its_limit(tau, sh
 # --- theorems ---------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["lian_2017.thm1-point8-1025", "wang_2018.pasgd-point2-2.8", "yang_2021.thm1-point7-150"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("claim", "point", "ratio"),
     [
@@ -276,13 +276,7 @@ GUARANTEES = [
 ROW = ("method", "hyper", "problem", "factor", "steps", "seconds")
 
 
-@pytest.mark.exhaustive(
-    in_ci=[
-        "gd-hyper0-problem0-0.99435316-1197-4010",
-        "local_sgd-hyper1-problem1-0.9899276-1302-2213",
-        "local_sgd-hyper2-problem2-0.983102-1500-1313",
-    ]
-)
+@pytest.mark.slow
 @pytest.mark.parametrize(ROW, GUARANTEES)
 def test_guaranteed_steps(method, hyper, problem, factor, steps, seconds):
     H = hyper.get("H", 1)

@@ -202,7 +202,7 @@ CASES = [
 ]
 
 
-@pytest.mark.exhaustive(in_ci=["scaffold"])
+@pytest.mark.slow
 @pytest.mark.parametrize(("method", "hyper", "problem"), CASES, ids=[case[0] for case in CASES])
 def test_hard_runs_stay_below_both_bounds(method, hyper, problem):
     problem, rounds = problem | {"n": 4, "mu": 0.1}, 150

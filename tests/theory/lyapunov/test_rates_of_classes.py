@@ -65,7 +65,7 @@ def stored(job):
     return json.loads(json.dumps(certificate_of(answer(job))))
 
 
-@pytest.mark.exhaustive(in_ci=["mu = L", "scaffold", "subgradients"])
+@pytest.mark.slow
 @pytest.mark.parametrize("job", JOBS)
 def test_every_rate_has_a_certificate(job):
     assert f"called {JOBS[job][0]}," in confirm(stored(job))
@@ -117,7 +117,7 @@ def test_a_claim_is_never_proved_for_another_D():
     assert not prove_claimed("scaffold", {"gamma": 0.1, "H": 2}, Claimed(9, 1, 0.99), mu=0.1, zeta2_star=None).ok
 
 
-@pytest.mark.exhaustive(in_ci=["gd-hyper1-problem1"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "hyper", "problem"),
     [
@@ -151,7 +151,7 @@ def test_groups_stay_numerical():
 # --- exact runs -------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["gd-hyper3-problem3", "gd-hyper8-problem8", "local_sgd-hyper5-problem5"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "hyper", "problem"),
     [

@@ -71,7 +71,7 @@ def test_such_a_round_contracts_as_a_whole(as_method):
     assert (answer.lower, answer.upper) == pytest.approx([on_flattest_parabola(0.2, 21)] * 2, rel=1e-6)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_such_a_round_has_a_rate_as_a_whole(as_method):
     question = {"mu": MU, "sigma2": 1, "n": 2, "factor": 0.7, "rounds": 50}
     twice = vr.rate(as_method(two_copies, ("x", "z")), {"gamma": 0.2, "H": 9}, **question)

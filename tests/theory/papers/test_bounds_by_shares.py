@@ -33,7 +33,7 @@ def states(method, problem, hyper, steps, compressor=None, every=1):
     return simulate(method, problem, hyper, steps=steps, every=every, **options).states
 
 
-@pytest.mark.exhaustive(in_ci=["adaptive_dfl.floor", "decoupled_diloco.floor", "mt_dao.floor.clipping"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", STATED)
 def test_a_stated_bound_is_proved_and_a_lower_one_is_not(name):
     stated = STATED[name]

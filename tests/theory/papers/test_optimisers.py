@@ -37,7 +37,7 @@ def parts_of(optimiser):
     return {"compressor": optimiser.compressor or None, "topology": optimiser.topology or None}
 
 
-@pytest.mark.exhaustive(in_ci=["cocoa", "demo", "signsgd_fd"])
+@pytest.mark.slow
 @pytest.mark.parametrize("slug", OPTIMISERS)
 def test_an_optimiser_runs_compiled(slug):
     optimiser = OPTIMISERS[slug]

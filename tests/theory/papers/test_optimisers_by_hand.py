@@ -169,7 +169,7 @@ def test_het_is_the_released_cache(run, pull, push):
     assert 0 < fetches.max() <= 60 * charged
 
 
-@pytest.mark.exhaustive(in_ci=["numpy"])
+@pytest.mark.slow
 def test_het_fetches_alike_for_every_pull_up_to_push(run):
     problem = vr.get_problem("embedding", n=3, m=8, vocabulary=6, width=2, batch=2)
     caches = {pull: run("het", problem, {"gamma": 0.1, "pull": pull, "push": 3}, 40)["y"] for pull in (0, 3, 4)}
@@ -202,7 +202,7 @@ def test_gradient_dropping_applies_its_momentum_after_the_average(run):
     assert run("gradient_dropping", problem, {"gamma": 0.05, "beta": 0.7}, 30, compressor="topk:2")["x"] == close(x)
 
 
-@pytest.mark.exhaustive(in_ci=["numba-3"])
+@pytest.mark.slow
 @pytest.mark.parametrize("tau", [0, 3])
 def test_delayed_agents_trade_on_messages_with_the_same_stamp(run, tau):
     problem = quadratic(5)

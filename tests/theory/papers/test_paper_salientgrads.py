@@ -38,7 +38,7 @@ def test_the_mask_is_the_largest_mean_saliency_and_stays():
     ).all()
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_engines_agree_from_a_salient_start():
     problem = get_problem("quadratic", n=3, d=5, zeta2_star=0.5, sigma2=0.1)
     options = {"steps": 40, "x0": np.arange(1.0, 6.0), "compressor": "topk(k=3)"}

@@ -154,7 +154,7 @@ def no_proofs(monkeypatch):
     monkeypatch.setattr(decision, "_Comparison", stop)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_the_table_and_the_picture_need_no_proof(no_proofs, tmp_path):
     picture = tmp_path / "plan.png"
     done = CliRunner().invoke(main, ["plan", *MODEL, *LINK, "--workers", "4", "--sigma2", "1", "--plot", str(picture)])

@@ -125,7 +125,7 @@ def test_the_short_search_keeps_its_accuracy_with_momentum_and_delay():
     assert task.guarantee(row).rounds <= 72
 
 
-@pytest.mark.exhaustive(in_ci=["16-0.9999999999999998"])
+@pytest.mark.slow
 @pytest.mark.parametrize("D", [1, 1 - 2e-16, 1 + 3e-16])
 @pytest.mark.parametrize("H", [16, 64])
 def test_tiny_steps_keep_a_guarantee_near_that_of_quadratics(H, D):

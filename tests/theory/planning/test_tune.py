@@ -28,7 +28,7 @@ def assert_found(found, hyper, value):
     assert value * (1 - 1e-9) <= found.value <= value * (1 + RTOL) and not found.edges, str(found)
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_gd():
     found = tune("gd", mu=MU, n=1)  # over the whole range of steps
     assert_found(found, {"gamma": 2 / (1 + MU)}, Q**2)
@@ -95,7 +95,7 @@ def test_triple_momentum_is_found_among_all_two_parameter_momenta():
     assert_found(found, {"gamma": 1 + rho, "beta": rho**2 / (2 - rho), "eta": rho**2 / ((1 + rho) * (2 - rho))}, rho**2)
 
 
-@pytest.mark.exhaustive(in_ci=["1-0.125"])
+@pytest.mark.slow
 @pytest.mark.parametrize(("steps", "optimum"), [(1, 0.125), (2, 0.065946), (3, 0.042893), (4, 0.03117), (5, 0.024071)])
 def test_the_optimal_schedules_of_gradient_descent(steps, optimum):
     """Das Gupta, Van Parys and Ryu 2024 found these values by branch and bound."""
@@ -125,7 +125,7 @@ def test_seven_steps_beat_the_silver_steps():
     assert tune("gd", steps=7, schedule=True, n=1).value < 0.9 * silver.lower
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_schedules_of_two_parameters():
     """Two steps of heavy ball can be any two-step method, so the best ones are those of OGM: 1/(2 theta_2^2)."""
     theta = (1 + math.sqrt(1 + 2 * (1 + math.sqrt(5)) ** 2)) / 2

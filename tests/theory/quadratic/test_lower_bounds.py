@@ -88,9 +88,7 @@ def after(forced, gamma, rounds):
     return runs, runs.errors(repeated(runs.joined, runs.joined(*runs.rounds), rounds // 2))[..., 0]
 
 
-@pytest.mark.exhaustive(
-    in_ci=["dd_ef_sgd-hyper2-2-nonconvex", "dd_ef_sgd-hyper2-2-strong", "dd_ef_sgd-hyper2-5-nonconvex"]
-)
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", CLASSES)
 @pytest.mark.parametrize("n", [2, 5])
 @pytest.mark.parametrize(
@@ -132,7 +130,7 @@ def test_every_shape_lies_in_the_class_and_has_its_errors(name, hyper, n, kind):
             assert max(world.spreads) <= constants["zeta2_sup"] + ROUNDING  # so the clip never acts
 
 
-@pytest.mark.exhaustive(in_ci=["slowmo-hyper1-options1-of_runs1-of_parabolas1"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "hyper", "options", "of_runs", "of_parabolas"),
     [
@@ -210,7 +208,7 @@ THEOREMS = {
 }
 
 
-@pytest.mark.exhaustive(in_ci=["dd_ef_sgd-nonconvex", "gd-nonconvex", "gd-strong"])
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", CLASSES)
 @pytest.mark.parametrize("name", THEOREMS)
 def test_no_stored_theorem_promises_fewer_steps(name, kind):

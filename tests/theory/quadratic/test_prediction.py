@@ -110,7 +110,7 @@ def assert_follows_runs(method, problem, model, hyper, gamma, *, rounds=24, seed
     assert abs(ratios.mean() - 1) <= allowed + STANDARD_ERRORS * ratios.std() / math.sqrt(seeds)
 
 
-@pytest.mark.exhaustive(in_ci=["acco-hyper0-options0", "gd-hyper6-options6", "tamuna-hyper8-options8"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "hyper", "options"),
     [

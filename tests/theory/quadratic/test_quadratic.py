@@ -156,7 +156,7 @@ def test_delayed_gradient_descent_exactly(tau):
     )
 
 
-@pytest.mark.exhaustive(in_ci=["dd_ef_sgd", "ef_sgd", "gd"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", METHODS)
 def test_limit_separates_runs_that_converge_from_runs_that_grow(name):
     read = quadratic(name, **METHODS[name], gossip=0.5)

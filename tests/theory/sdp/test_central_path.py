@@ -97,7 +97,7 @@ def compared(monkeypatch, method, hyper, problem):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [*range(12), *(pytest.param(k, marks=pytest.mark.exhaustive) for k in range(12, 200))])
+@pytest.mark.parametrize("seed", [*range(12), *(pytest.param(k, marks=pytest.mark.slow) for k in range(12, 200))])
 def test_random_questions_against_more_digits(seed, monkeypatch):
     compared(monkeypatch, *drawn(seed)[:3])
 

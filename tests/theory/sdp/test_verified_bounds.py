@@ -256,7 +256,7 @@ def test_the_solver_reads_its_data_again_before_it_accepts_an_end(monkeypatch):
 # --- conditions without an interior -----------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["CLARABEL"])
+@pytest.mark.slow
 @pytest.mark.parametrize("solver", ["CLARABEL", "cvxpy:SCS"])
 def test_a_start_at_the_minimiser(solver):
     """Two local steps move the mean by ``gamma^2 (L - mu)/2 zeta``."""

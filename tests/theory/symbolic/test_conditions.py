@@ -235,7 +235,7 @@ def by_fields(s, w, h, t):
         lambda m: vr.simulate(m, "quadratic", {"gamma": 0.01}, steps=6, engine="numpy").values["function_gap"],
         pytest.param(
             lambda m: vr.simulate(m, "quadratic", {"gamma": 0.01}, steps=6, engine="numba").values["function_gap"],
-            marks=pytest.mark.exhaustive,
+            marks=pytest.mark.slow,
         ),
         lambda m: vr.timeline(m, HALF, compute=1, latency=1, bandwidth=1, size=1).seconds_per_step,
     ],

@@ -226,7 +226,7 @@ def test_what_holds_on_reached_states_alone_is_certified(name):
 # --- minimisers apart, and unlike workers -----------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["ef21"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["diana", "ef21", "extra", "gradient_tracking", "nids", "cold"])
 def test_methods_that_rest_whatever_the_workers_minimisers_are(name):
     """They contract as with a common minimiser, towards a state that holds the workers' gradients at x*;

@@ -81,7 +81,7 @@ def test_a_run_solves_its_proximal_step(gamma):
     assert x + gamma * problem.grads(x) == pytest.approx(v, abs=ROUNDING)
 
 
-@pytest.mark.parametrize("engine", ["numpy", pytest.param("numba", marks=pytest.mark.exhaustive)])
+@pytest.mark.parametrize("engine", ["numpy", pytest.param("numba", marks=pytest.mark.slow)])
 def test_an_unsolved_proximal_step_is_refused(engine):
     with pytest.raises(UsageError, match="proximal step"):
         vr.simulate("fedprox", get_problem("quadratic"), {"gamma": 1e9}, steps=1, engine=engine)
@@ -118,7 +118,7 @@ BROKEN = {  # a bound this much smaller is false at the first point
 }
 
 
-@pytest.mark.exhaustive(in_ci=["khaled_2019.lemma1"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", BROKEN)
 def test_a_theorem_holds_and_breaks_below_its_worst_case(name):
     assert judge(*first_point(name)) in (Verdict.HOLDS, Verdict.CERTIFIED)
@@ -202,7 +202,7 @@ def test_a_row_is_what_is_computed(name):
     assert not table.differences(table.computed(name), table.stored()[name])
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_a_large_outer_momentum_starts_more_slowly_than_our_recalled_bound():
     """Heavy ball on x^2/2 from 1, at the longest step that the claim allows."""
     beta, steps = 0.9999, 320

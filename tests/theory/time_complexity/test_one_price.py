@@ -28,7 +28,7 @@ LETTERS = {"n": 4, "L": 1, "F0": 1, "sigma2": 1, "zeta2_sup": 0}
 ASKED = {"target": 1e-3, "letters": LETTERS, **NETWORK}
 PROBLEM = "quadratic(n=4, d=16, mu=0.5)"
 ENTRIES = 2**20
-ALWAYS = {"dd_ef_sgd", "co2", "scaffnew", "one_bit_adam", "choco_sgd"}
+ALWAYS = {"dd_ef_sgd", "co2", "scaffnew", "one_bit_adam", "choco_sgd", "async_sgd"}
 
 
 def catalogue():
@@ -51,7 +51,8 @@ def test_a_comparison_a_plot_and_a_time_line_agree_on_a_random_network(name, col
     try:
         choice = experiment.mildest | ({"tau": 2} if name in ("dd_ef_sgd", "co2") else {})
     except vr.Unsupported as refusal:
-        assert collective and "its route is not known" in str(refusal)
+        reason = "talk to one server" if "stale" in experiment.entry.operations else "its route is not known"
+        assert collective and reason in str(refusal)
         return
     hyper, graph = hyper_parameters(experiment.complete(choice)), plan.worker_options(experiment.entry)
     small, large = (experiment.messages and experiment.messages.at(d, choice.get("delta", 1)) for d in (16, ENTRIES))

@@ -224,7 +224,7 @@ def test_too_few_events_have_no_walk():
     assert [line.events[i].word for i in gantt.critical_walk(line)] in (["grad", "mean"], [])
 
 
-@pytest.mark.exhaustive(in_ci=["rounds"])
+@pytest.mark.slow
 def test_the_figure_marks_it_in_black_and_in_grey(line, tmp_path):
     figure = line.plot(tmp_path / "line.png")
     marked = [c for c in figure.axes[0].collections if c.get_hatch()]

@@ -17,7 +17,7 @@ def test_a_million_local_steps():
     assert timed.steps_per_round == 10**6
 
 
-@pytest.mark.exhaustive(in_ci=["local_sgd-hyper0-network0"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "hyper", "network"),
     [

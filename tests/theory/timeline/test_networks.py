@@ -312,7 +312,7 @@ def test_the_summary_is_that_of_a_fine_grid(seed):
 # --- traces that are made ---------------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_a_resampled_trace_is_like_the_measured_one():
     source = markov([0, 1e6, 9e6], 10, 400, seed=2)
     made = resampled(source, 20_000, "30s", seed=1)

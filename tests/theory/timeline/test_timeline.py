@@ -116,7 +116,7 @@ def disagreements(name, count=INSTANCES):
 # --- the three answers agree -----------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["ef_sgd", "gd", "local_sgd"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(CLOSED_FORMS))
 def test_published_forms_follow_from_the_step_function(name):
     """As functions of all non-negative costs, at every setting drawn; and in numbers, with every limit met."""
@@ -307,7 +307,7 @@ def _past(world):
 _MEAN, _GRAD = EventWorld.mean, EventWorld.grad
 
 
-@pytest.mark.exhaustive(in_ci=["grad-_grad_waits_for_nobody-gd"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("word", "broken", "name"),
     [

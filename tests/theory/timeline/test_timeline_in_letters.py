@@ -39,7 +39,7 @@ def drawn(rng, method, least):
     return costs, link, {name: int(rng.integers(least.get(name, 1), 12)) for name in letters_of(method)}
 
 
-@pytest.mark.exhaustive(in_ci=["dd_ef_sgd-more9", "local_sgd-more0", "local_sgd-more1"])
+@pytest.mark.slow
 @pytest.mark.parametrize(("method", "more"), CASES)
 def test_the_formula_and_the_fast_seconds_are_those_of_the_time_line(method, more):
     given = {"size": 4 * ENTRIES, "n": 4, **more}

@@ -45,7 +45,7 @@ def value_of_V(page, **names):
     return names["V"] if is_in_the_part else None
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_the_page_for_every_H_has_its_lemma_and_a_V_that_falls(tmp_path):
     formula = vr.rate("local_momentum", {"gamma": 0.005, "H": 2}, **NONCONVEX).formula()
     page = formula.latex()

@@ -108,7 +108,7 @@ def test_a_notebook_gets_markdown_in_which_a_name_is_text():
     assert "<b>" not in shown
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_tex_compiles_the_rule_of_every_method(tmp_path):
     ours = list((shipped() | splitting()).values())
     compiled(Latex.of(block for method in ours for block in vr.rule_latex(method).blocks).document, tmp_path)

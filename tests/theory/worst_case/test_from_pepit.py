@@ -37,13 +37,7 @@ def test_all_examples_are_there():
     assert EXAMPLES.keys() == STORED.keys() and len(EXAMPLES) == 96
 
 
-@pytest.mark.exhaustive(
-    in_ci=[
-        "composite/accelerated_douglas_rachford_splitting",
-        "composite/proximal_gradient_quadratics",
-        "stochastic/saga",
-    ]
-)
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(EXAMPLES))
 def test_example(name):
     found, pepit, published = EXAMPLES[name].solve(accuracy=ACCURACY), STORED[name]["pepit"], STORED[name]["published"]

@@ -228,7 +228,7 @@ def test_no_end_is_on_the_wrong_side(scale, capsys):
     assert len(IN_ANY_UNIT) == 34 and wrong_sides(IN_ANY_UNIT, scale, capsys) == 0
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 @pytest.mark.skipif(not ROWS, reason="the table of known rates is not beside the repository")
 @pytest.mark.parametrize("factor", [1 - 1e-4, 1 + 1e-4])
 def test_a_wrong_bound_has_an_end_on_its_wrong_side(factor, capsys, monkeypatch):

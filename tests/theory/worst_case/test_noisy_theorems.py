@@ -66,13 +66,7 @@ def worst_case_at(name, changes, assumed, accuracy=1e-5):
     return vr.worst_case(claim.method, hyper_of(claim, values), accuracy=accuracy, **problem)
 
 
-@pytest.mark.exhaustive(
-    in_ci=[
-        "khaled_2020.thm2-changes1-assumed1-0.1961-0.1961",
-        "wang_2021.thm1-changes8-assumed8-0.2516-0.2516",
-        "yu_2019a.thm1-changes4-assumed4-1.0668-1.0639",
-    ]
-)
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "changes", "assumed", "upper", "lower"), KNOWN)
 def test_both_ends(name, changes, assumed, upper, lower):
     worst = worst_case_at(name, changes, assumed)

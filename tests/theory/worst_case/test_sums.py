@@ -89,7 +89,7 @@ def test_any_text_is_read_or_refused():
 # --- runs -------------------------------------------------------------------------------------------------------------
 
 
-@pytest.mark.exhaustive(in_ci=["bounded_indicator", "lipschitz_monotone_refined", "negatively_comonotone"])
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", sorted(CLASSES))
 def test_a_member_meets_the_inequalities_of_all_its_classes(kind):
     constants = {k: v for k, v in (("L", 3.0), ("mu", 0.4)) if getattr(get_class(kind), f"takes_{k}")}
@@ -106,7 +106,7 @@ def test_value_prox_and_lmo_of_a_term_agree(name):
     assert contradiction(replace(term, prox=lambda v, gamma: term.prox(2 * v, gamma)), "convex", 4)
 
 
-@pytest.mark.exhaustive(in_ci=["fista", "malitsky_tam", "proximal_gradient"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(splitting()))
 def test_every_splitting_method_converges_and_has_its_analyses(name):
     method = splitting()[name]

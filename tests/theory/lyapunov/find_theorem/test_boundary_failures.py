@@ -59,7 +59,7 @@ def test_a_measure_may_treat_a_face_apart():
     assert searched(with_weight(lambda h: 0.5 if h.beta == 0 else 1)) == "for all parameters with 0 <= beta < 1"
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_a_measure_that_is_another_for_a_small_L_has_no_scope():
     assert searched(with_weight(lambda h: 100 if h.gamma > 5 else 1)) is None
 

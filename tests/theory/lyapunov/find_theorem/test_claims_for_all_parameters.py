@@ -48,7 +48,7 @@ def kept_scope(claim, parts=None):
     return scope_of(claim, Source(kept))
 
 
-@pytest.mark.exhaustive(in_ci=["acco.3.per_worker", "beznosikov_2020.cgd", "gorbunov_2020.dcgd"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", SCOPES)
 def test_a_kept_certificate_proves_its_claim(name):
     assert kept_scope(claims()[name]).text == "for all parameters" + SCOPES[name]
@@ -177,7 +177,7 @@ def test_a_theorem_for_every_delay_leaves_out_no_delay_unsaid():
     assert kept_scope(changed(claim.id, lets={"gamma": "c/(4*L*Max(1, sqrt(tau)))"}), "every_tau") is None
 
 
-@pytest.mark.exhaustive
+@pytest.mark.slow
 def test_the_bound_of_deco_holds_for_every_delay():
     assert kept_scope(claims()[DECO])[:2] == ("for all parameters", True)
 

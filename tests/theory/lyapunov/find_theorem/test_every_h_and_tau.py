@@ -134,7 +134,6 @@ def test_the_floor_of_slow_links_has_no_delay():
     ]
 
 
-@pytest.mark.exhaustive
 def test_a_momentum_behind_compressed_delays_leaves_the_first_order_of_the_floor():
     theorem = stored("diloco.late_compressed.strong")
     assert {"1 <= tau", "1 <= H", "0 < delta <= 1"} <= set(theorem.region)

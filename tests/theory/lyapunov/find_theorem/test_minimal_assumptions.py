@@ -36,7 +36,6 @@ def test_an_unused_bound_is_not_assumed_and_the_theorem_holds_without_it(name):
     assert theorem.counterexample() is None  # on parabolas of different curvatures and slopes
 
 
-@pytest.mark.exhaustive(in_ci=["ef21"])
 @pytest.mark.parametrize("row", ONLY_AT_START)
 def test_a_bound_that_is_used_at_the_start_is_assumed_there(row):
     theorem = stored_theorem(f"{row}.nonconvex")
@@ -124,7 +123,6 @@ def local_sgd(x, unused, gamma, _):
     return np.full(2, local_steps(x, gamma, 0).mean()), unused
 
 
-@pytest.mark.exhaustive(in_ci=["ef21"])
 @pytest.mark.parametrize("step", [ef21, diana, scaffold, scaffnew, gradient_tracking, local_sgd])
 def test_only_local_sgd_exceeds_its_bound_where_the_heterogeneity_is_zero_just_at_the_start(step):
     theorem, rng = stored_theorem(f"{step.__name__}.nonconvex"), np.random.default_rng(0)

@@ -135,7 +135,7 @@ def test_the_moments_are_those_of_a_run_by_hand(take):
         assert found[source][list(instance.rounds).index(5)] == pytest.approx(by_hand[take], rel=1e-9)
 
 
-@pytest.mark.exhaustive(in_ci=["pl"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", sorted(path.stem for path in FOLDER.glob("*.json")))
 def test_a_proved_theorem_survives_and_is_nearly_reached(name):
     theorem = stored(name)

@@ -118,7 +118,7 @@ def test_it_is_proved_for_all_parameters(name):
     assert searched(name).text == "for all parameters" + SCOPES[name]
 
 
-@pytest.mark.exhaustive(in_ci=["marina.tight-change0", "marina.tight-change1", "marina.tight-change2"])
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "change"),
     [

@@ -28,7 +28,7 @@ def page(name):
     return Latex.of(page_of_lemmas(proved(name)))
 
 
-@pytest.mark.exhaustive(in_ci=["dd_ef_sgd.nonconvex", "ef21.nonconvex", "ef_sgd.nonconvex"])
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [*NAMES, "feedback_with_momentum"])
 def test_the_proof_fits_four_pages_and_stands_alone(name, tmp_path):
     text = page(name)
