@@ -112,13 +112,8 @@ def test_a_short_rate_keeps_all_its_assumptions():
     assert "from noise" in folded and "from noise" not in short and "Assumes" in short
 
 
-@pytest.mark.parametrize(
-    "name",
-    [
-        pytest.param(name, marks=pytest.mark.slow if index % 8 else pytest.mark.slow)
-        for index, name in enumerate(stored_names())
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("name", stored_names())
 def test_a_short_theorem_keeps_its_region_its_terms_and_all_its_assumptions(name):
     theorem = stored_theorem(name)
     text = state_briefly(theorem, [])

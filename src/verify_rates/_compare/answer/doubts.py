@@ -9,10 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from verify_rates._compare.answer.result import Study
+from verify_rates._compare.number_formats import JUMPED, TOO_FEW_STEPS
 
 WARNING = "Warning: "  # opens a sentence on a task or a study that belongs in the short answer
-TOO_FEW_STEPS = "too few to tell methods apart"
-JUMPED = "may only have jumped onto a plateau"
 DOUBTFUL_RANKING = "so the ranking is doubtful"
 DOUBTFUL_TIME = "so its time is doubtful"
 DOUBTS = (TOO_FEW_STEPS, JUMPED, DOUBTFUL_RANKING, DOUBTFUL_TIME)

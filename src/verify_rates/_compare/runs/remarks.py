@@ -9,8 +9,14 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from verify_rates._compare.answer.doubts import JUMPED, TOO_FEW_STEPS
-from verify_rates._compare.number_formats import UNCOMPRESSED, format_number, format_percent, format_range
+from verify_rates._compare.number_formats import (
+    JUMPED,
+    TOO_FEW_STEPS,
+    UNCOMPRESSED,
+    format_number,
+    format_percent,
+    format_range,
+)
 from verify_rates._compare.question.settings import DELTA, Choice
 from verify_rates._compare.runs.experiment import Experiment
 from verify_rates._compare.runs.probes import is_plain_sgd
