@@ -112,6 +112,7 @@ def test_a_step_size_that_ignores_a_papers_growth_condition_is_refuted():
     assert search_small_problems(under_own_condition("gamma <= 1/L")).refutation
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("limit", "verdict"), [("1/L", Verdict.REFUTED), ("1/(L*B)", Verdict.CONSISTENT)])
 def test_the_verdicts_under_a_papers_growth_condition(limit, verdict):

@@ -186,6 +186,7 @@ def test_a_false_bound_has_a_witness_that_replays_and_a_script(name, tmp_path):
     assert "factor_" not in words
 
 
+@pytest.mark.thinned(2)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", PAIRS)
 def test_the_whole_check_tells_the_two_apart(name):

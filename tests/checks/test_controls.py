@@ -46,6 +46,7 @@ def assert_script_agrees(result):
     subprocess.run([sys.executable, "-c", result.script()], check=True)
 
 
+@pytest.mark.thinned(3)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "name", [name if name in CHEAP else pytest.param(name, marks=pytest.mark.exhaustive) for name in PAIRS]

@@ -85,6 +85,7 @@ def checked(name, one):
     return vr.check([one], jobs=1, attack="6 points" if name in ATTACKED else None).results[0]
 
 
+@pytest.mark.thinned(2)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", THEOREMS)
 def test_a_theorem_is_told_from_its_damaged_copy(name):

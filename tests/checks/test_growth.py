@@ -117,6 +117,7 @@ def with_fixed_curvatures(measure, take):
     return claim("fedavg", measure, bound, *when, take=take, lets={"p": "1"})
 
 
+@pytest.mark.thinned(5)
 @pytest.mark.exhaustive(in_ci=["average_iterate-grad_norm-fault2", "last-grad_norm-fault2", "mean-grad_norm-fault2"])
 @pytest.mark.parametrize("fault", [("sigma2/n", "sigma2/n**2"), ("H**2*zeta", "H*zeta"), ("alpha*gamma*H", "gamma*H")])
 @pytest.mark.parametrize(
@@ -128,6 +129,7 @@ def test_the_same_faults_are_found_under_every_take_and_measure(take, measure, f
     assert is_refuted(search_claim(damaged(with_fixed_curvatures(measure, take), *fault)))
 
 
+@pytest.mark.thinned(2)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     "take", ["best", *(pytest.param(take, marks=exhaustive) for take in ("last", "mean", "average_iterate"))]
@@ -211,6 +213,7 @@ def test_planted_faults_are_contradicted(name):
         assert is_refuted(finding)
 
 
+@pytest.mark.thinned(9)
 @pytest.mark.exhaustive(in_ci=["async_sgd.strong", "delayed_sgd.strong", "gd.strong"])
 @pytest.mark.parametrize("name", stored_names())
 def test_no_stored_theorem_raises_an_alarm(name):

@@ -144,6 +144,7 @@ def test_every_row_of_the_known_rates_has_a_claim():
     )
 
 
+@pytest.mark.thinned(9)
 @pytest.mark.exhaustive(in_ci=["aet_sgd.2", "cold.5", "saef.4"])
 @pytest.mark.parametrize("claim", TRUE + known_claims.CLAIMS, ids=lambda c: c.id)
 def test_a_true_claim_survives(claim):

@@ -40,6 +40,7 @@ def checked(claim):
     return vr.check([claim], jobs=1, fresh=True)
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", marked(CASES, DEAR_THEOREMS))
 def test_a_true_theorem_passes(name):

@@ -99,6 +99,7 @@ def test_a_count_for_constant_local_steps_is_refuted():
     assert result.replay().reproduced
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.parametrize(("divisor", "is_true"), [("sqrt(n*K)", True), ("(n*K)", False)])
 def test_averaged_proximal_steps_for_a_large_number_of_steps(divisor, is_true):
     result = checked(

@@ -109,6 +109,7 @@ def adversary_of(**fields):
     return _Game(claim_with(**fields), 0, list).adversary
 
 
+@pytest.mark.thinned(2)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", PAIRS)
 def test_a_true_theorem_passes(name, monkeypatch):
@@ -117,6 +118,7 @@ def test_a_true_theorem_passes(name, monkeypatch):
     assert checked(**common, **true).verdict in PASSES
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive(in_ci=["hidden logarithms"])
 @pytest.mark.parametrize(
     "name", [pytest.param(name, marks=pytest.mark.slow if name in QUICK else pytest.mark.exhaustive) for name in PAIRS]

@@ -168,6 +168,7 @@ def test_a_theorem_needs_no_condition_because_our_first_step_size_fails():
     assert "should state" not in result.message
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("factor", "is_true"), [("tau", True), ("sqrt(tau)", False)])
 def test_a_shorter_step_size_saves_only_the_true_count(factor, is_true):

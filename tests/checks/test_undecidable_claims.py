@@ -127,6 +127,7 @@ def test_an_exponent_that_rises_steadily_has_not_settled(error, is_faster):
     assert falls_ever_faster(errors) == is_faster
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive(in_ci=["fields0"])
 @pytest.mark.parametrize(
     "fields",

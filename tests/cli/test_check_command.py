@@ -86,6 +86,7 @@ CLAIMS = [vr.Claim(f"dies.{how}", "A.", check=dies, grid=vr.product(how=how), so
 """
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("how", "lost"), [("once", []), ("always", ["dies.always"])])
 def test_a_killed_process_loses_no_other_claim(tmp_path, how, lost):

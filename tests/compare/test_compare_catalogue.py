@@ -61,6 +61,7 @@ def renamed(method):
     return replace(method, name="copy", step=step, hyper=hyper, rounds=rounds, usual=with_new_names(method.usual))
 
 
+@pytest.mark.thinned(8)
 @pytest.mark.exhaustive(in_ci=["cgd", "gd", "local_sgd"])
 @pytest.mark.parametrize("name", cases(compared()))
 def test_a_run_pays_for_its_steps_whatever_its_parameters_are_called(name):
@@ -89,6 +90,7 @@ def test_a_run_pays_for_its_steps_whatever_its_parameters_are_called(name):
     assert not math.isfinite(point.tuned) or point.tuned == pytest.approx(point.tuned_steps * pace)
 
 
+@pytest.mark.thinned(7)
 @pytest.mark.exhaustive(in_ci=["gd", "gtopk", "one_bit_adam"])
 @pytest.mark.parametrize("name", cases(compared()))
 def test_the_worst_case_changes_no_run_and_its_edges_are_in_order(name):

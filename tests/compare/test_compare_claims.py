@@ -87,6 +87,7 @@ def test_runs_measure_the_averaged_iterate():
     assert measure_excess(runner, task, {}, eps, Promise(1.0, 100)) == 0
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("factor", "verdict"), [(1, "consistent"), (0.01, "disagrees")])
 def test_a_bound_on_an_averaged_iterate_is_drawn_and_tested(factor, verdict):

@@ -52,6 +52,7 @@ class Accepted(Exception):
     """The comparison is about to begin its runs."""
 
 
+@pytest.mark.thinned(10)
 @pytest.mark.exhaustive(in_ci=["cold", "dgc", "signsgd_fd"])
 @pytest.mark.parametrize("slug", OPTIMISERS)
 def test_compare_accepts_the_optimiser(slug, monkeypatch):

@@ -53,6 +53,7 @@ def test_the_variance_falls_by_the_number_of_gradients(kind):
     assert np.all(np.abs(noise.mean(axis=0)) <= 4.5 * stats.sem(noise))
 
 
+@pytest.mark.thinned(2)
 @pytest.mark.exhaustive(in_ci=["gaussian"])
 @pytest.mark.parametrize("kind", sorted(PROBLEMS.keys() - {"sum"}))
 def test_engines_agree_and_one_kernel_serves_every_number(kind):

@@ -115,6 +115,7 @@ def test_constants_pass_the_spot_checks(made, spec):
     assert check_constants(made[json.dumps(spec)], np.random.default_rng(5), draws=100) == []
 
 
+@pytest.mark.thinned(9)
 @pytest.mark.exhaustive(in_ci=["True-11-mixture", "True-4-phase_retrieval", "True-9-embedding-0.1"])
 @each
 @pytest.mark.parametrize("exact", [True, False])

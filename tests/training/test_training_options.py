@@ -56,6 +56,7 @@ def on_a_bowl(name, rank, steps, options, scheduler="constant", H=4):
     return largest, x.detach()
 
 
+@pytest.mark.thinned(10)
 @pytest.mark.exhaustive(in_ci=["co2_adam", "slowmo", "lasgd"])
 @pytest.mark.parametrize("name", WITH_RATE)
 def test_no_option_is_ignored_or_explodes_unannounced(name):

@@ -87,6 +87,7 @@ def ran(script, folder):
     return subprocess.run([sys.executable, "-c", WITHOUT_US, folder / "script.py"], capture_output=True, text=True)
 
 
+@pytest.mark.thinned(11)
 @pytest.mark.exhaustive(in_ci=["a ring", "huber", "real data"])
 @pytest.mark.parametrize(
     "what",

@@ -32,6 +32,7 @@ def confirmed(function, name="it", case=None):
     return confirm(Runner(vr.theorem(function)), case or {}, name, seed=0)
 
 
+@pytest.mark.thinned(4)
 @pytest.mark.parametrize("seconds", [0.2, pytest.param(4, marks=pytest.mark.exhaustive)])
 @pytest.mark.parametrize("name", [name for name in vars(traps) if name.startswith("true_")])
 def test_a_true_statement_is_never_refuted_and_never_grows(name, seconds):

@@ -78,6 +78,7 @@ def table_row(name, conforms, line):
     return pytest.param(conforms, line, id=line.removeprefix("examples/"), marks=[pytest.mark.exhaustive] * is_slow)
 
 
+@pytest.mark.thinned(5)
 @pytest.mark.exhaustive(
     in_ci=[
         "real_code.py:adamw adam gamma=0.01 wd=0.1",

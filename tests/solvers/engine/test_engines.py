@@ -243,6 +243,7 @@ def made():
     return [get_problem(name, **options) for name, several in PROBLEMS.items() for options in several]
 
 
+@pytest.mark.thinned(2)
 @pytest.mark.exhaustive(in_ci=["gd", "outer_nesterov", "scaffold"])
 @pytest.mark.parametrize("method", shipped().values(), ids=lambda m: m.name)
 def test_numpy_and_numba_agree(method, made):
@@ -264,6 +265,7 @@ def test_numpy_and_numba_agree(method, made):
     assert len(compiled.drive.signatures) == 1
 
 
+@pytest.mark.thinned(3)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", ["adam", "dd_ef_sgd", "demo", "dgc", "gossip_sgd", "marina", "scaffnew"])
 def test_a_step_that_is_compiled_alone_agrees_too(name, without_graphs):
@@ -499,6 +501,7 @@ class Permuted:
         return self.base.compiled_value()
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("engine", ["numpy", "numba"])
 def test_the_order_of_the_workers_does_not_matter(engine, monkeypatch):

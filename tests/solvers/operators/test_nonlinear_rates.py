@@ -50,6 +50,7 @@ def case(name, *values, marks=()):
     return pytest.param(*values, id=name, marks=marks)
 
 
+@pytest.mark.thinned(10)
 @pytest.mark.exhaustive(in_ci=["clip 1", "entries", "lion"])
 @pytest.mark.parametrize(
     ("method", "hyper", "problem", "constant", "floor", "reached"),

@@ -99,6 +99,7 @@ def test_a_refusal_says_what_is_not_supported_and_what_to_do(case, kind):
     assert re.fullmatch(r".+ (does not support|has no rate with) .+: .+\. [A-Z].+\.", str(refusal.value))
 
 
+@pytest.mark.thinned(6)
 @pytest.mark.exhaustive(in_ci=["grad_pair-numbers", "operator-numbers", "prox-numbers"])
 @pytest.mark.parametrize(("case", "kind"), PROVED)
 def test_every_other_pair_has_a_checked_certificate(case, kind):

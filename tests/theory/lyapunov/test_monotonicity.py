@@ -31,6 +31,7 @@ def drawn(seed):
     return method, hyper, problem | {"mu": between(0.01, 0.3), "sigma2": 1, "n": int(between(2, 1000))}
 
 
+@pytest.mark.thinned(5)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("seed", [0, 1, *(pytest.param(seed, marks=pytest.mark.exhaustive) for seed in range(2, 25))])
 def test_the_floor_does_not_get_much_worse(seed):

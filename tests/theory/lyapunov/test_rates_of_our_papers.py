@@ -34,6 +34,7 @@ def has_a_rate(method):
         return False
 
 
+@pytest.mark.thinned(13)
 @pytest.mark.exhaustive(in_ci=["dd_ef_sgd", "local_sgd", "signsgd_fd"])
 @pytest.mark.parametrize("method", OF_LISTED_PAPERS, ids=lambda method: method.name)
 def test_a_method_has_a_rate_or_its_page_says_what_is_missing(method):

@@ -223,6 +223,7 @@ def test_the_shares_of_resource_allocation():
 # --- the bounds ------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive(in_ci=["cold"])
 @pytest.mark.parametrize("slug", BOUNDED)
 def test_the_runs_stay_below_the_bound(slug):

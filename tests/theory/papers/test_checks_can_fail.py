@@ -142,6 +142,7 @@ def can_fail(claim):
     return False
 
 
+@pytest.mark.thinned(11)
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::RuntimeWarning")
 @pytest.mark.parametrize(

@@ -56,6 +56,7 @@ def test_an_optimiser_runs_compiled(slug):
     assert compiled.final["x"] == pytest.approx(on_arrays.final["x"], abs=AGREE)
 
 
+@pytest.mark.thinned(15)
 @pytest.mark.exhaustive(in_ci=["co2", "loscar", "lupa"])
 @pytest.mark.parametrize("slug", OPTIMISERS)
 def test_an_optimiser_has_a_time_and_a_traffic(slug):

@@ -48,6 +48,7 @@ def run_last_line(text):
     return eval(text[text.index("vr.torch_optimizer(") :], names)
 
 
+@pytest.mark.thinned(13)
 @pytest.mark.exhaustive(in_ci=[*(f"0.1-{name}" for name in CASES), "600-two workers", "0.6-plain"])
 @pytest.mark.parametrize("changes", CASES.values(), ids=CASES)
 @pytest.mark.parametrize("compute", [0.01, 0.1, 0.6, 10, 600])

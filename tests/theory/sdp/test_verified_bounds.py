@@ -35,6 +35,7 @@ def assert_around(found, truth):
     assert found.gap <= WIDTH * abs(truth) or "not sufficient" in found.why, str(found)
 
 
+@pytest.mark.thinned(76)
 @pytest.mark.exhaustive(in_ci=["13", "18", "22"])
 @pytest.mark.parametrize(
     "seed", [*range(24), *(pytest.param(seed, marks=pytest.mark.exhaustive) for seed in range(24, 240))]

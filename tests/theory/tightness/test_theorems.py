@@ -194,6 +194,7 @@ def test_the_matrix_of_heavy_ball_is_not_that_of_nesterov(monkeypatch):
 QUICK = ("beznosikov_2020.cgd", "karimireddy_2019.thm2", "wang_2021.thm1", "pathak_2020.fedsplit")
 
 
+@pytest.mark.thinned(5)
 @pytest.mark.exhaustive(in_ci=["karimireddy_2019.thm2"])
 @pytest.mark.parametrize(
     "name", [name if name in QUICK else pytest.param(name, marks=pytest.mark.exhaustive) for name in ROWS]

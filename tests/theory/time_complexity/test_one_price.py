@@ -38,6 +38,7 @@ def catalogue():
                 yield pytest.param(name, marks=pytest.mark.slow if name in ALWAYS else pytest.mark.exhaustive)
 
 
+@pytest.mark.thinned(54)
 @pytest.mark.parametrize("collective", [None, "dedicated_servers", "direct"])
 @pytest.mark.parametrize("name", list(catalogue()))
 def test_a_comparison_a_plot_and_a_time_line_agree_on_a_random_network(name, collective):

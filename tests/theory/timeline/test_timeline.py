@@ -183,6 +183,7 @@ class Instances:
         return float(form(*(known[n] for n in names)))
 
 
+@pytest.mark.thinned(33)
 @pytest.mark.exhaustive(in_ci=["ef_sgd", "gd", "scaffold"])
 @pytest.mark.parametrize("name", sorted(shipped()))
 def test_every_method_three_ways(name):

@@ -59,6 +59,7 @@ def test_short_and_longer_steps(gamma):
     assert_tight(potential("gd", {"gamma": gamma}, steps=10, n=1), truth)
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("N", [20, pytest.param(200, marks=pytest.mark.exhaustive)])
 def test_optimized_gradient_method(N):

@@ -29,6 +29,7 @@ def assert_has_the_terms(terms, formula):
     assert_prints_its_certificate(formula)
 
 
+@pytest.mark.thinned(2)
 @pytest.mark.exhaustive(in_ci=["sgd-strong"])
 @pytest.mark.parametrize("kind", CLASSES)
 @pytest.mark.parametrize(

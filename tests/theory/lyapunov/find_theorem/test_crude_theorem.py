@@ -84,6 +84,7 @@ def test_a_tie_that_would_reach_one_is_damped():
     assert "qg_momentum with beta = (1 - s)/2" in str(formula)
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("name", "letter"), [("dasha", "omega"), ("adiana", "omega"), ("nids", "mu")])
 def test_a_published_method_gets_a_theorem(name, letter):

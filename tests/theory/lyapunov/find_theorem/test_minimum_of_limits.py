@@ -69,6 +69,7 @@ def test_a_certificate_of_marina_from_before_its_warm_start_opens():
 # --- the search -------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("name", "limits"),

@@ -333,6 +333,7 @@ def test_every_constant_is_asked_at_two_values():
     assert TWO_VALUES.keys() >= CONSTANTS.keys() - {"fade", "expected_smoothness"}  # their rates get no formula
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", TWO_VALUES)
 def test_two_values_give_the_same_theorem(name):

@@ -39,6 +39,7 @@ def counted_cases(strategy, count):
     return counted
 
 
+@pytest.mark.thinned(1)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", stored_names())
 def test_a_stored_theorem_passes(name):

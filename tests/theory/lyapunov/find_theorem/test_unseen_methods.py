@@ -13,6 +13,7 @@ from verify_rates.theory._lyapunov.prove_theorem.statement import substituted
 NOT_YET_PROVED = ("stale_table",)
 
 
+@pytest.mark.thinned(3)
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("name", invented.PROBLEMS)
 def test_an_invented_method_gets_a_theorem(name):

@@ -120,6 +120,7 @@ def without_layout(text):
     return re.sub(r"\\\\|\\(?:q?quad|allow\w+|\w+group|sloppy|leftmargini\S+|par)\b|\{\}|[&\s]", "", text)
 
 
+@pytest.mark.thinned(7)
 @pytest.mark.exhaustive(in_ci=["local_sgd.nonconvex", "dd_ef_sgd.strong"])
 @pytest.mark.parametrize("name", stored_names())
 def test_a_page_fits_a_column_with_the_same_formulas(name, tmp_path):

@@ -219,6 +219,7 @@ def halved(lemmas):
                 yield edited
 
 
+@pytest.mark.thinned(5)
 @pytest.mark.parametrize(
     "name",
     ["ef_sgd.nonconvex", *(pytest.param(name, marks=pytest.mark.exhaustive) for name in [*NONCONVEX[1:], *STRONG])],
