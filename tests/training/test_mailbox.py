@@ -16,8 +16,8 @@ from ranks import PATIENCE, delayed_top_k, network, on_ranks, train, weights
 from waiting import wait_until
 
 import verify_rates as vr
-from verify_rates._training import channel, connection
-from verify_rates._training import mailbox as mailbox_module
+from verify_rates._training.exchange import channel, connection
+from verify_rates._training.exchange import mailbox as mailbox_module
 
 pytestmark = pytest.mark.slow
 

@@ -11,9 +11,9 @@ from shipped import shipped
 from trainable import question, through_a_file
 
 import verify_rates as vr
-from verify_rates._training import collectives
-from verify_rates._training.mailbox import Mailbox
-from verify_rates._training.rounding import Rounding
+from verify_rates._training.exchange import collectives
+from verify_rates._training.exchange.mailbox import Mailbox
+from verify_rates._training.exchange.rounding import Rounding
 from verify_rates.solvers._weight_exchange import Formats, number_bits
 
 pytestmark = pytest.mark.slow

@@ -6,9 +6,7 @@ Each file uses the ones after it:
     cautions, probes   the warnings; the short runs on a parabola behind them
     worker             walks the step's graph, and pauses at each gradient
     operations         what each operation does on one rank
-    averages           what must be sent for a mean or a gossip
+    averages, wire     what must be sent for a mean or a gossip, and in which format
     fusion, loops      entrywise operations in place, in one compiled pass over memory
-    collectives        sums and gathers, by direct sends or by PyTorch's collectives
-    mailbox, channel   numbered exchanges with the detection of faults; the bytes between two ranks
-    connection         a gloo group that survives restarts
+    exchange/          how vectors travel between the ranks
 """

@@ -12,9 +12,9 @@ from typing import TypeVar
 import torch.distributed as dist
 from torch import Tensor
 
-from verify_rates._training.channel import FOREVER, LONG_FRAME_BYTES, NOTHING
-from verify_rates._training.mailbox import Mailbox, Messages, as_bytes, text_bytes, text_of
-from verify_rates._training.rounding import EXACT, Rounding
+from verify_rates._training.exchange.channel import FOREVER, LONG_FRAME_BYTES, NOTHING
+from verify_rates._training.exchange.mailbox import Mailbox, Messages, as_bytes, text_bytes, text_of
+from verify_rates._training.exchange.rounding import EXACT, Rounding
 
 POLL_SECONDS = 1e-3  # PyTorch's collectives do not wake the mailbox
 PIECE = 250_000  # entries that are rounded at once; in 8 bits they fit one frame

@@ -12,7 +12,7 @@ import numpy as np
 import torch
 from torch import Tensor
 
-from verify_rates._training.mailbox import as_bytes
+from verify_rates._training.exchange.mailbox import as_bytes
 from verify_rates.solvers._weight_exchange import BLOCK
 
 LEVELS = 127  # of either sign

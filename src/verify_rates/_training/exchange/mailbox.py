@@ -25,8 +25,8 @@ import torch
 import torch.distributed as dist
 from torch import Tensor
 
-from verify_rates._training.channel import NOTHING, Channel, Header
-from verify_rates._training.connection import connect, disconnect
+from verify_rates._training.exchange.channel import NOTHING, Channel, Header
+from verify_rates._training.exchange.connection import connect, disconnect
 
 HEARTBEATS = 10  # within one timeout
 POLL_SECONDS = 0.1
