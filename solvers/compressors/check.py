@@ -31,7 +31,8 @@ class Violation(Plain):
     Attributes
     ----------
     constant : "delta", "omega", "Delta2", "unbiased", "bits", "kernel" or "shape".
-    declared, measured : what is promised and what was found, in the constant's own unit (the mean over draws).
+    declared, measured : what is promised and what was found.  For delta, omega and Delta2, ``measured`` is the mean
+        squared error divided by the one that the constant allows.
     vector : (d,) the witness.
     sentence : what is wrong; ``str`` adds the vector's numbers.
     """

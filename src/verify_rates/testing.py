@@ -111,6 +111,8 @@ def problems(
     ratio = st.just(1.0) | st.floats(0.001, 1) | (st.just(0.0) if width else st.nothing())
     shards = st.sampled_from(["copies", "label"] if heterogeneous else ["copies"])
     radius = st.just(1.0) | st.floats(0.01, 30)
+    # Loading the data imports modules that draw random numbers, and Hypothesis forbids that inside a strategy.
+    get_problem("logistic", samples=24)
     families = [
         st.builds(_quadratic, n=workers, d=st.integers(2, 5), L=L, ratio=ratio, spread=spread, radius=radius, **common),
         st.builds(
@@ -186,7 +188,7 @@ def cases(
     >>> case.claim, case.values["N"] <= 2
     ('descent', True)
     """
-    if isinstance(claim, Path) or (isinstance(claim, str) and claim.endswith(".json")):
+    if isinstance(claim, Path) or (isinstance(claim, str) and claim.lower().endswith(".json")):
         claim = _theorem_in(claim)
     if not isinstance(claim, str | Claim):
         return _cases_of_theorem(claim.stated if isinstance(claim, RateFormula) else claim, method)

@@ -213,7 +213,7 @@ def _files(path: str | Path) -> list[str | Path]:
     """The file itself, or the traces of a folder."""
     if not Path(path).is_dir():
         return [path]
-    found = sorted(file for file in Path(path).iterdir() if file.name.endswith((".json", ".json.gz")))
+    found = sorted(file for file in Path(path).iterdir() if file.name.lower().endswith((".json", ".json.gz")))
     if not found:
         raise UsageError(f"the folder {str(path)!r} holds no traces (*.json, *.json.gz).")
     return list(found)

@@ -108,6 +108,8 @@ class Utilisation:
         plain = f"; waiting for a full exchange after each batch gives {percent(advice.plain_share)}"
         is_gain = percent(advice.plain_share) != percent(advice.share)
         yield f"Workers then compute {percent(advice.share)} of the time{plain * is_gain}."
+        if not advice.overlaps and advice.batches > 1 and any(way.overlaps for way in self.ways):
+            yield "Overlap would save the wait, but we avoid it, since late updates can make training unstable."
         if self.reordering:
             yield _gain_in_words(self.reordering)
 
@@ -306,8 +308,6 @@ def _links_in_words(network: Network, places: Sequence[str]) -> str:
 def _how_averaged(network: Network) -> str:
     """A table of links could suggest that a worker sends on all of its links at once."""
     in_turn = ", and a worker sends on one link at a time" * isinstance(network.bandwidth, np.ndarray | list | tuple)
-    if network.collective == DIRECT and not in_turn:
-        return ""
     if network.collective in TRANSPORTS:
         return f"Updates go by {TRANSPORTS[network.collective]}{in_turn}."
     advice = f"The advice is for {TRANSPORTS[DIRECT]}{in_turn}. Only the plan's table"

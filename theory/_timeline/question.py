@@ -276,10 +276,9 @@ class Question:
             why, most = "the download is a whole vector, unless the method compresses the mean too", 1 / (n - 1)
         else:
             return ""
-        sizes = (
-            f"A message has {100 * float(bits / c.dense_bits):.3g} % of the bytes, and helps below {100 * most:.3g} %"
-        )
-        return f"compression saves no time among {n} workers: {why}. {sizes}."
+        sizes = f"A message has {100 * float(bits / c.dense_bits):.3g} % of the bytes, counting any indices"
+        needed = f"it would help below {100 * most:.3g} % of the bytes"
+        return f"compression saves no time among {n} workers: {why}. {sizes}; {needed}."
 
     def _charged_as_one_transfer(self, compressed: bool) -> list[str]:
         server = "charged: an ideal parameter server. An average costs"

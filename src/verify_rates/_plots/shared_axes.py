@@ -99,6 +99,8 @@ def settings_of(history: History, quantity: str, network: object) -> dict[str, s
     texts |= {name: given.get(name) or "" for name in ("compressor", "topology", "problem")}
     texts |= {name: f"{name} = {given[name]}" for name in ("n", "sampled", "seed") if name in given}
     if history.setup:
+        if texts["compressor"].startswith(("topk(", "randk(")) and (k := getattr(history.setup.compressor, "k", 0)):
+            texts["compressor"] += f": {100 * k / given['d']:.3g} %"  # a larger model is charged this share
         options = {name: getattr(history.setup.problem, name, None) for name in ("batch", "lam", "sigma2")}
         texts |= {f"problem {name}": f"{name} = {value}" for name, value in options.items() if value}
     if isinstance(network, dict):

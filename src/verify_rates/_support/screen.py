@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 LINES, COLUMNS = 25, 100
-_RELATION = re.compile(" [<>=]?= ")  # a line does not end beside it
+_RELATION = re.compile(" [<>=]?= | %")  # a line does not end beside it, nor before a percent sign
 _NO_BREAK = "\0"
 
 

@@ -104,6 +104,12 @@ def _assumptions(result: object, *arguments: object) -> _Table:
     return measure(result, *arguments)
 
 
+def _times(result: object, *arguments: object) -> dict[str, float | None]:
+    """The steps and seconds to a target."""
+    count: Callable[..., dict[str, float | None]] = _viewer("_compare", "_TIMES", result)
+    return count(result, *arguments)
+
+
 class Typeset:
     """Base of a result that a notebook shows as Markdown with formulas."""
 

@@ -120,6 +120,13 @@ def test_other_networks_get_other_advice(latency, bandwidth, advice):
 
 
 @pytest.mark.slow
+def test_advice_to_wait_gives_its_reason_and_its_collective():
+    text = " ".join(str(vr.plan(compute=2.5, latency="1ms", bandwidth="100Gbit/s", size="7B:bf16", n=4)).split())
+    assert "we avoid it, since late updates" in text and "by the direct exchange" in text
+    assert "we avoid it" not in str(shares("1ms", "100Gbit/s", may_overlap=False)) + str(shares("80ms", "2Gbit/s"))
+
+
+@pytest.mark.slow
 def test_the_advised_round_is_the_shortest_that_hides_the_link():
     """The direct collective sends 2 (n - 1)/n of the message, which has 8.25 bits a number, and has two latencies."""
     exchange = 1.5 * 7e9 * 8.25 / 2e9 + 2 * 0.08

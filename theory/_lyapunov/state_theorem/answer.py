@@ -244,10 +244,10 @@ class RateFormula:
         notes += self._about_graph
         return [f"{note[0].upper()}{note[1:]}." for note in notes]
 
-    def _short(self) -> str:
+    def _short(self, *remarks: str) -> str:
         if not self.stated:
             return in_columns(str(self))
-        return state_briefly(self.stated, self._warnings)
+        return state_briefly(self.stated, [*self._warnings, *remarks])
 
     def __str__(self) -> str:
         if self.stated is None:

@@ -21,10 +21,19 @@ SOURCES = {  # of a term of the floor, by its constant
 
 def state_briefly(theorem: Theorem, caveats: Sequence[str]) -> str:
     subject, *assumptions = theorem.assumptions
-    head = [wrapped(f"{theorem.standing.capitalize()} for {subject}, for {listed(theorem.region)}:", later="  ")]
+    conditions = listed([*_fixed_constants(theorem), *theorem.region])
+    head = [wrapped(f"{theorem.standing.capitalize()} for {subject}, for {conditions}:", later="  ")]
     remarks = [wrapped(sentence, later="  ") for sentence in (*_complexities(theorem), *caveats)]
     decreasing = [wrapped(line, "  ", "    ") for line in theorem.with_decreasing_steps]
     return paragraphs(head, [*_by_terms(theorem), *decreasing], remarks, assumed(assumptions))
+
+
+def _fixed_constants(theorem: Theorem) -> Iterator[str]:
+    """Those of the compressor that have stayed numbers."""
+    for name in ("delta", "omega"):
+        value = str(theorem.problem.get(name))
+        if value.replace("/", "").isdigit():
+            yield f"{name} = {value}"
 
 
 def _by_terms(theorem: Theorem) -> Iterator[str]:

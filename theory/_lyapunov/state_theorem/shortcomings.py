@@ -84,7 +84,7 @@ def what_to_try(found: SearchResult, most: int | None = None) -> Iterator[str]:
     rivals = [one.name for one in template.extra_parameters if one.name in hypers]
     several = [name for name in names if name in hypers]
     options = [str(Hint.LONGER_SEARCH)] * lacked_time
-    options += [f"a number in the step in place of {' or '.join(rivals)}"] * bool(rivals)
+    options += [f"a step that has a fixed number in place of {' or '.join(rivals)}"] * bool(rivals)
     if len(several) > 1:
         options += [f"a step in which {listed(several)} are numbers or formulas of one of them"]
     options += [str(Hint.ONE_WORKER)] * (template.question.setting.n != 1)

@@ -6,7 +6,7 @@ A run may stand for that of a larger model.  Its messages then keep the same sha
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from functools import cached_property
 from typing import Any
 
@@ -140,13 +140,13 @@ class RunClock:
             f"and waits of {latency} s for latency and {bandwidth} s for bandwidth."
         )
 
-    def describe_network(self, steps: float) -> Iterator[str]:
-        """Yield sentences on all that the seconds of so many steps assume."""
+    def describe_network(self, steps: float, varied: Collection[str] = ()) -> Iterator[str]:
+        """Yield sentences on all that the seconds of so many steps assume, but for a varied latency or bandwidth."""
         asked, problem = self._asked, self._setup.problem
         link, size = _link_of(asked), asked.get("size", units.FLOAT_BYTES * problem.d)
+        fixed = [name for name in ("latency", "bandwidth") if name not in varied]
         parts = [
-            f"latency {format_quantity('latency', link.latency)}",
-            f"bandwidth {format_quantity('bandwidth', link.bandwidth)}",
+            *(f"{name} {format_quantity(name, getattr(link, name))}" for name in fixed),
             counted(problem.n, "worker"),
             self._speeds.describe("batch" if getattr(problem, "stochastic", False) else "gradient"),
             f"model size {units.with_prefix(units.size_bytes(size), 'B')}",

@@ -69,7 +69,7 @@ class Verdict(enum.Enum):
     @property
     def sentence(self) -> str:
         return {
-            Verdict.CERTIFIED: "an exact rational certificate proves it at every checked parameter",
+            Verdict.CERTIFIED: "an exact certificate proves it for the stated range, or at every checked parameter",
             Verdict.HOLDS: "the exact value stays within the bound at every checked parameter",
             Verdict.CONSISTENT: "no run and no search beat the bound",
             Verdict.REFUTED: "a concrete instance beats the bound",

@@ -155,7 +155,7 @@ def _names_claims(word: str, files: Sequence[str]) -> bool:
     """Whether the word after ``--json`` selects claims.  Otherwise it is the file to write."""
     paper, _, number = word.partition(".")
     try:
-        if word.endswith(".json"):
+        if word.lower().endswith(".json"):
             return False
         return bool(split_off_theorems([word], files)[0] or select([paper if number.isdigit() else word], files))
     except UsageError:
@@ -292,7 +292,7 @@ def replay(file, files, as_json):
     modules = load_all(files)
     if not Path(file).exists() and _kept(file).is_file():
         file = str(_kept(file))
-    by_id = not Path(file).exists() and Path(file).name == file and not file.endswith(".json")
+    by_id = not Path(file).exists() and Path(file).name == file and not file.lower().endswith(".json")
     made = None if by_id else read(file)
     if isinstance(made, dict) and "statement" in made:
         return _replay_instance(made, modules, as_json)

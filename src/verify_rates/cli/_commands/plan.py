@@ -140,7 +140,7 @@ def plan(
     click.echo(answer.to_json(indent=1) if as_json else in_shell(_text(answer, details)))
     if sensitivity:
         survey = answer.sensitivity()
-        if sensitivity.endswith(".json"):
+        if sensitivity.lower().endswith(".json"):
             Path(sensitivity).write_text(survey.to_json(indent=1) + "\n", encoding="utf-8")
         else:
             survey.plot(sensitivity)

@@ -124,7 +124,13 @@ def _print_theorem(formula: theorems.RateFormula, answer: Rate, seconds: InSecon
             click.echo(f"\n{seconds}", err=paper.as_json)
         return
     times = f"\n\n{in_columns(str(seconds))}" if seconds else ""
-    print_short(formula._short() + times, *_on_the_proof(bool(formula.certificate), paper))
+    remarks = []
+    if formula._required.bound.lasting:  # it must cover the worst values in its range, and may be far above the user's
+        remarks = [
+            "A smaller learning rate does not remove this floor. "
+            f"For your parameter values alone, a separate proof gives {answer.inequality}."
+        ]
+    print_short(formula._short(*remarks) + times, *_on_the_proof(bool(formula.certificate), paper))
 
 
 def _print_factor(text: str, answer: Rate, paper: PaperOptions) -> None:
@@ -194,5 +200,5 @@ def _theorem_written(
         say("no certificate: a conjecture has none; without --formula, the bound for these parameter values has one.")
         return False
     write(certificate, path)
-    say(f"certified for all parameters; check it with: {_command('check-certificate', path)}")
+    say(f"the theorem is certified; check it with: {_command('check-certificate', path)}")
     return is_written

@@ -18,6 +18,7 @@ from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov.prove_theorem.statement import substituted
 from verify_rates.theory._lyapunov.state_theorem.monomials import factor
+from verify_rates.theory._lyapunov.state_theorem.short_answer import state_briefly
 from verify_rates.theory._lyapunov.state_theorem.theorem import theorem_of
 
 pytestmark = pytest.mark.slow
@@ -99,6 +100,11 @@ def test_a_stored_theorem_holds_for_every_h_and_tau(row):
     hyper, _ = late_and_local.QUESTIONS[row.rpartition(".")[0]]
     assert {f"1 <= {name}" for name in ("H", "tau") if name in hyper} <= set(stored(row).region)
     assert without_constants(stored(row)) == LIMITS[row]
+
+
+def test_the_first_line_names_a_delta_that_has_stayed_a_number():
+    assert "for delta = 1/2, " in state_briefly(stored("compressed_tracking.nonconvex"), []).splitlines()[0]
+    assert "delta = " not in state_briefly(stored("dd_ef_sgd.nonconvex"), []).splitlines()[0]
 
 
 def has_worse_order(bound, known):

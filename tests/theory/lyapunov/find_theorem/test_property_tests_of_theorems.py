@@ -125,7 +125,7 @@ def test_what_is_no_theorem_of_the_method_is_refused():
 @pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 def test_a_certificate_in_a_file_is_a_theorem(encoding, tmp_path):
-    file = tmp_path / "proof.json"
+    file = tmp_path / "proof.JSON"
     file.write_text((FOLDER / "ef_sgd.nonconvex.json").read_text(), encoding=encoding, newline="\r\n")
     with pytest.raises(AssertionError, match="times its bound"):
         counted_cases(cases(str(file), error_feedback(memory=0)), 1)

@@ -3,20 +3,22 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
 from verify_rates._compare.number_formats import format_number, format_percent
 from verify_rates._compare.runs.run_seconds import RunClock
 from verify_rates._guarantees.curves import Guarantee
+from verify_rates._guarantees.verdict import describe_task, name_runs
 from verify_rates._runs import repeated
 from verify_rates._support.screen import Table, in_columns, paragraphs
+from verify_rates.errors import UsageError
 from verify_rates.solvers._engine.history import accurate_from
-from verify_rates.solvers._engine.preparation import MAX_RECORDS
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
-COARSE = 0.05  # a simulated time is too long by at most this share
+# A simulated time is exact up to so many rounds.  A longer one is too long by at most the share COARSE.
+EXACT_ROUNDS, COARSE = 2000, 0.05
 ERRORS = {"distance": "squared distance", "function_gap": "function gap", "grad_norm": "squared gradient"}
 
 
@@ -54,9 +56,10 @@ class CheckedRun:
         can_repeat = setup and self.measure in setup.standard and not answer.running_mean
         while (record := accurate_from(runs.mean(axis=0), self.target)) < len(steps):
             reached = int(steps[record])
-            if not (setup and can_repeat and record) or reached - steps[record - 1] <= max(period, COARSE * reached):
+            allowed = period if reached <= EXACT_ROUNDS * period else COARSE * reached
+            if not (setup and can_repeat and record) or reached - steps[record - 1] <= allowed:
                 return reached
-            every = period * math.ceil(reached / period / MAX_RECORDS)
+            every = period * math.ceil(reached / period / EXACT_ROUNDS)
             denser = repeated(setup, steps=reached, measure=self.measure, every=every)
             steps, runs = denser.steps, denser.values[self.measure]
         return math.inf
@@ -97,6 +100,18 @@ class CheckedRun:
         return data
 
 
+def times_to_target(answer: Guarantee, target: float, network: Mapping[str, object] | None) -> dict[str, float | None]:
+    """Do the work of ``Guarantee.time_to``."""
+    if not (isinstance(target, float) and 0 < target < 1):
+        raise UsageError(f"the target is a fraction of the first error, between 0 and 1, not {target!r}.")
+    if not isinstance(network, Mapping | None):
+        raise UsageError(f"network is a dict of latency, bandwidth, compute and size, not a {type(network).__name__}.")
+    setup = answer.history.setup
+    run = CheckedRun(answer, RunClock(setup, network) if setup and network is not None else None, target)
+    times: dict[str, float | None] = {f"{kind}_steps": steps for kind, steps in run.steps.items()}
+    return times | {f"{kind}_seconds": run.seconds(kind) for kind in run.steps}
+
+
 def opening(run: CheckedRun) -> list[str]:
     """Return the lines that answer the question."""
     lines = [run.answer._verdict.sentence, run.times]
@@ -108,7 +123,7 @@ def opening(run: CheckedRun) -> list[str]:
 def describe_run(run: CheckedRun, choices: list[str]) -> str:
     """Return the answer for one setting.  ``choices`` says what was chosen for the user."""
     answer = run.answer
-    before = in_columns(in_shell("\n".join([*opening(run), *choices])))
+    before = in_columns(in_shell("\n".join([*opening(run), describe_task([answer.history]), *choices])))
     facts = [f"{name}: {text}" for name, text in answer.facts()]
     if answer.rate is None:
         reason = f"why: {answer.why}"
@@ -117,23 +132,23 @@ def describe_run(run: CheckedRun, choices: list[str]) -> str:
     return paragraphs([before], [answer.rate._short(), after])
 
 
-def describe_runs(runs: Mapping[str, CheckedRun], choices: list[str]) -> str:
+def describe_runs(runs: Mapping[str, CheckedRun], choices: list[str], varied: Collection[str]) -> str:
     """Return the answer for several settings, by their names.  Their theorems are left to the details."""
-    first = next(iter(runs.values()))
     under = sum(run.answer._verdict.is_under for run in runs.values())
     count = "each of" if under == len(runs) else f"{under} of"
-    seeds = len(first.answer.history.bits)
-    subject = f"the mean of {seeds} runs" if seeds > 1 else "the run"
+    subject = name_runs(*(run.answer.history.values[run.measure] for run in runs.values()))
     lines = [f"In {count} {len(runs)} settings, {subject} stays under a proved bound."]
     for goal in dict.fromkeys(run.goal for run in runs.values()):
         lines += [f"{goal}:", str(_table({name: run for name, run in runs.items() if run.goal == goal}))]
 
-    remarks = list(choices)
+    remarks = [describe_task([run.answer.history for run in runs.values()]), *choices]
     for name, run in runs.items():
         verdict = run.answer._verdict
         own = [*([] if verdict.is_under else [run.answer.why or verdict.sentence]), *run.answer.notes]
         remarks += [f"{name}: {remark}" for remark in own]
-    on_network = {name: list(run.clock.describe_network(run.longest)) for name, run in runs.items() if run.clock}
+    on_network = {
+        name: list(run.clock.describe_network(run.longest, varied)) for name, run in runs.items() if run.clock
+    }
     for name, sentences in on_network.items():
         remarks += [
             one if all(one in other for other in on_network.values()) else f"{name}: {one}" for one in sentences
