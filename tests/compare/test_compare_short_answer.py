@@ -323,3 +323,55 @@ def test_the_report_makes_no_runs_loads_nothing_and_keeps_names_as_text(tmp_path
 def test_bands_without_a_figure_or_without_bounds_are_refused(options):
     refused = CliRunner().invoke(main, f"compare gd --bands {options}".split())
     assert refused.exit_code == 2 and "--bands draws the worst case" in refused.stderr
+
+
+def test_the_defaults_that_no_title_shows_are_named():
+    chosen = study("B(compressor=randk)", [2], compressor="rand-k", defaults={"nesterov": 0})
+    answer = said(comparison(study("A", [1], compressor="top-k", defaults={"eta": 0.5}), chosen))
+    assert "A runs with top-k and the default eta = 0.5. Wall-clock" in answer
+
+
+def test_the_latex_has_all_times_and_warnings_as_text():
+    latex = comparison(study("a_&", range(11, 18), remarks=["Warning: 5 % off"]), study("B", [30] * 7)).latex()
+    assert r"{a\_\&} & {11*} & {12*}" in latex and r"{a\_\&} & {17*} \\" in latex
+    assert r"simulated: 4 workers. Warning: 5 \% off." in latex and "B | 30" in latex.markdown
+
+
+def test_the_latex_defines_just_the_symbols_of_its_formulas(stored):
+    symbols = {"H": "$H$ steps", "tau": "rounds late", "F0": "$F_0$ is", "D": "$D$ is", "zeta2_sup": r"$\zeta^2$ in"}
+    studies = [one for result in stored for one in result.studies if one.statement and not one.objections]
+    assert studies
+    for one in studies:
+        latex = comparison(one).latex()
+        assert {name for name, phrase in symbols.items() if phrase in latex} == one.statement.symbols & set(symbols)
+
+
+def bounded(problem="toy"):
+    runs = study("A", [10, 20], problem, bound_accuracy="the mean gap is 1 % of its start", has_unchecked_rate=True)
+    return replace(runs, basis=Basis.THEOREM, points=[replace(point, bound=7 * point.tuned) for point in runs.points])
+
+
+def test_bands_print_the_proved_times_with_their_own_target(monkeypatch, tmp_path):
+    monkeypatch.setattr("verify_rates._compare.call.compare", lambda *_, **__: comparison(bounded()))
+    monkeypatch.setattr("verify_rates.cli._commands.compare._figures", lambda *_: ())
+    answer = said(CliRunner().invoke(main, ["compare", "gd", "--bands", f"--plot={tmp_path / 'a.svg'}"]).output)
+    assert "worst case, proved 70 s 140 s" in answer
+    assert "until the mean gap is 1 %" in answer and "not independently checked" in answer
+
+
+@pytest.mark.slow
+def test_a_drawn_bound_has_its_own_key_and_the_unit_of_the_runs():
+    figure = comparison(bounded()).plot(bands=True)
+    (bound,) = figure.axes[0].lines
+    keys = [key.get_label() for key in figure.legends[0].legend_handles if key.get_marker() == bound.get_marker()]
+    assert keys == ["proved bound"] and list(bound.get_ydata()) == [70, 140]
+    assert figure.axes[0].get_facecolor() == figure.axes[1].get_facecolor()
+    assert all(tick.get_text().endswith(" s") for axes in figure.axes for tick in axes.get_yticklabels())
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("bands", [False, True])
+@pytest.mark.parametrize("problems", [["one"], ["one", "two"]])
+def test_an_empty_title_leaves_only_headings_that_tell_problems_apart(problems, bands):
+    figure = comparison(*map(bounded, problems)).plot(bands=bands, title="")
+    assert {bool(part.get_suptitle()) for part in figure.subfigs} == {len(problems) > 1}

@@ -27,3 +27,29 @@ def test_a_download_that_undoes_quantisation_is_named(workers, saves_time):
     plain, quantised = (study.points[0].tuned / study.points[0].tuned_steps for study in answer.studies)
     assert (quantised < 0.8 * plain) == saves_time
     assert ("the download is a whole vector" in words(answer)) != saves_time
+
+
+@pytest.mark.parametrize(("target", "is_brief"), [(0.01, True), (1e-8, False)])
+def test_a_few_steps_rank_nothing_even_without_plain_sgd(target, is_brief):
+    # A step divides the squared distance by about 9, so these targets take 3 and 9 steps.
+    options = SMALL | {"target": target}
+    answer = vr.compare(["gossip_sgd", "gradient_tracking"], workers=6, latency="1ms", **options)
+    assert (answer.studies[0].points[0].tuned_steps <= 4) == is_brief
+    assert ("cannot rank" in words(answer)) == ("within 4 steps" in words(answer)) == is_brief
+    assert bool(answer.advice) != is_brief
+
+
+@pytest.mark.parametrize(
+    ("method", "topology", "stay_apart", "averages"),
+    [
+        ("gossip_sgd", "ring", True, False),
+        ("gossip_sgd", "complete", False, False),
+        ("local_sgd(H=4)", "ring", False, True),
+        ("lasgd(H=4)", "ring", True, True),
+    ],
+)
+def test_the_mean_model_and_the_server_are_named_where_they_matter(method, topology, stay_apart, averages):
+    answer = vr.compare(method, workers=6, topology=topology, latency="1ms", **SMALL)
+    for text in answer, answer.latex(), answer.plot().get_supxlabel():
+        assert ("workers' mean model" in words(text)) == stay_apart
+        assert ("parameter server" in words(text)) == averages

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 UNCOMPRESSED = "without compression"  # in the remark on a method for which no sparse message saves time
 TOO_FEW_STEPS = "too few to tell methods apart"  # stored doubts are known by these two phrases
 JUMPED = "may only have jumped onto a plateau"
+MEAN_MODEL = "is that of the workers' mean model; their own models may be far worse"  # it ends a remark on the error
 REDUCES_TO = ", which is "  # in a point's `unpaid`, before the simpler method that tuning has left
 YEAR = 365.25 * 86400
 _LONG_UNITS = (("y", YEAR), ("d", 86400.0), ("h", 3600.0), ("s", 1.0))

@@ -62,6 +62,8 @@ def draw(
             figure = bars_figure(races, result.network, width)
         else:
             figure = seconds_figure(result, width, has_strip and has_bands(result))
+        if canvas.style().get("title") == "" and len(figure.subfigs) == 1 and "ax" not in canvas.style():
+            figure.subfigs[0].suptitle("", in_layout=False)  # several problems need their headings
         data = result.to_dict() if part == "errors" else without_traces(result.to_dict())
         canvas.save(figure, path, data, [study.title for study in races[0].studies])
     return figure

@@ -6,7 +6,7 @@ import math
 import re
 import textwrap
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import numpy as np
 from matplotlib.artist import Artist
@@ -14,7 +14,7 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure, SubFigure
 from matplotlib.lines import Line2D
 from matplotlib.patches import Patch
-from matplotlib.ticker import FuncFormatter, LogLocator, MaxNLocator, NullLocator
+from matplotlib.ticker import LogLocator, MaxNLocator, NullLocator
 from matplotlib.transforms import ScaledTranslation
 from numpy.typing import ArrayLike
 
@@ -37,7 +37,6 @@ COLOURS = house._COLOURS
 MARKERS = "osD^vP<>"
 MOST_ACROSS = 2  # problems in a row
 PANEL_HEIGHT, STRIP_HEIGHT, LINE_HEIGHT, MARGIN = 2.6, 1.0, 0.12, 0.6  # inches
-STRIP = "#f3f3f3"
 BAND_ALPHA = 0.13
 FAINT = 0.35  # opacity of SGD at the given batch
 APART = 2.2  # points between the marks of two methods on one network
@@ -46,6 +45,7 @@ LETTERS_AN_INCH = 21  # of small text
 TITLE_LETTERS_AN_INCH = 16
 AXES = {"latency": "latency", "bandwidth": "bandwidth in bit/s", "delta": r"compression ratio $\delta = k/d$"}
 EDGES = {Basis.THEOREM: "-", Basis.RATE: "-", Basis.CLAIM: "-.", Basis.ORDER: "--"}
+AT_MOST: Final = 11  # matplotlib's marker CARETDOWNBASE, which tells a bound from a prediction
 CLAIMED = {Basis.CLAIM: "claimed bound", Basis.ORDER: "claimed order, constants 1"}
 DURATIONS = {"1 ms": 1e-3, "1 s": 1, "1 min": 60, "1 hour": 3600, "1 day": 86400, "1 month": YEAR / 12, "1 year": YEAR}
 DIGITS = re.compile(r"^digits(_squares)?(?= |$)")
@@ -113,12 +113,12 @@ def _problem(grid: np.ndarray, result: Comparison, groups: Sequence[Sequence[Stu
                 _band(column[0], study, COLOURS[number])
         _networks(column[-1], sweep)
     first = groups[0][0]
-    _seconds(grid[-1, 0], first)
+    _seconds(grid[-1, 0], first, unit=" s" if has_strip else "")
     if missing := [study.title for study in groups[0] if study.why_no_prediction and not study.is_measured]:
         note = no_formula(f"no prediction: {', '.join(missing)}")
         grid[-1, 0].set_title(note, loc="left", size=7.5, style="italic", pad=2)
     if has_strip:
-        _strip(grid[0], groups[0])
+        _strip(grid[0, 0], groups[0])
 
 
 def problem_in_words(problem: str) -> str:
@@ -179,7 +179,7 @@ def _band(axes: Axes, study: Study, colour: str) -> None:
     lower = _finite([point.forced for point in study.points])
     if len(values) == 1:
         values, upper, lower = [values[0] / 1.5, values[0] * 1.5], upper.repeat(2), lower.repeat(2)
-    axes.plot(values, upper, color=colour, lw=1.0, ls=EDGES[study.basis])
+    axes.plot(values, upper, color=colour, lw=0.6, ls=EDGES[study.basis], marker=AT_MOST, ms=4, mew=0)
     axes.fill_between(values, lower, upper, where=lower <= upper, color=colour, alpha=BAND_ALPHA, lw=0)
 
 
@@ -193,7 +193,7 @@ def _networks(axes: Axes, sweep: Comparison) -> None:
     axes.set_xlabel(f"{AXES[sweep.axis]}\n{describe_fixed(sweep)}", size=8, linespacing=1.0)
 
 
-def _seconds(axes: Axes, study: Study) -> None:
+def _seconds(axes: Axes, study: Study, unit: str) -> None:
     error, _, share = study.accuracy.partition(" is ")
     axes.set_ylabel(f"simulated seconds\nto cut {error}\nto {share}", size=8, linespacing=1.0)
     if not np.isfinite(axes.dataLim.intervaly).all():
@@ -205,14 +205,11 @@ def _seconds(axes: Axes, study: Study) -> None:
     axes.yaxis.set(
         major_locator=LogLocator(subs=steps) if high > 2 * low else MaxNLocator(4), minor_locator=NullLocator()
     )
-    axes.yaxis.set_major_formatter(FuncFormatter(lambda y, _: f"{y:,.0f}" if 1000 <= y < 1e7 else format_number(y)))
+    axes.yaxis.set_major_formatter(lambda y, _: (f"{y:,.0f}" if 1000 <= y < 1e7 else format_number(y)) + unit)
 
 
-def _strip(row: Sequence[Axes], group: Sequence[Study]) -> None:
+def _strip(axes: Axes, group: Sequence[Study]) -> None:
     """Its times are long, so they are named."""
-    axes = row[0]
-    for each in row:
-        each.set_facecolor(STRIP)
     others = {study.bound_accuracy.partition(" is ")[0] for study in group if study.bound_accuracy}
     of_another = others - {group[0].accuracy.partition(" is ")[0]}
     of_what = f" of {' or '.join(sorted(others))}" if of_another else ""
@@ -284,11 +281,12 @@ def _legends(axes: Axes, result: Comparison, width: float, has_strip: bool) -> N
         marks.append(Line2D([], [], color=ink, marker="o", ms=3.6, ls="", mfc="white", label=label))
     if has_strip and any(math.isfinite(point.forced) for study in studies for point in study.points):
         marks.append(Patch(color=ink, alpha=BAND_ALPHA, lw=0, label="from a hard function up to the bound"))
+    if has_strip and any(study.basis in (Basis.THEOREM, Basis.RATE) for study in studies):
+        marks.append(Line2D([], [], color=ink, lw=0.6, marker=AT_MOST, ms=4, mew=0, label="proved bound"))
     for basis, name in CLAIMED.items():
         if ids := dict.fromkeys(study.origin for study in studies if study.basis is basis):
-            marks.append(
-                Line2D([], [], color=ink, lw=1.0, ls=EDGES[basis], label=no_formula(f"{name} ({', '.join(ids)})"))
-            )
+            label = no_formula(f"{name} ({', '.join(ids)})")
+            marks.append(Line2D([], [], color=ink, lw=0.6, ls=EDGES[basis], marker=AT_MOST, ms=4, mew=0, label=label))
     columns = 1 if "ax" in canvas.style() else 4 if width > house.NARROW else 2
     rows = [*methods, *[Line2D([], [], ls="", label=" ")] * (-len(methods) % columns), *marks]
     by_column = [handle for column in range(columns) for handle in rows[column::columns]]

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from itertools import chain
 
 from verify_rates._compare.answer.asynchrony import describe_asynchrony, note_missing_theory
-from verify_rates._compare.answer.doubts import list_warnings
+from verify_rates._compare.answer.doubts import list_warnings, warn_of_mean_model
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
@@ -40,7 +40,7 @@ def list_caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
     ]
     studies = [study for sweep in sweeps for study in sweep.studies]
     asynchronous = [f"{sentence}." for sentence in (*describe_asynchrony(studies), *note_missing_theory(studies))]
-    sentences = asynchronous + sentences
+    sentences = asynchronous + sentences + warn_of_mean_model(studies)
     if len(races[0].studies) > 1:
         if ranked := [race for race in races if not race.doubts]:
             sentences += [*_warn_of_reduced_methods(ranked), *_warn_of_momentum(ranked)]
@@ -59,7 +59,7 @@ def list_map_caveats(races: Sequence[Race], rivals: Sequence[Study]) -> list[str
     has_momentum = any(study.tuning and study.tuning.has_momentum for study in studies)
     if has_momentum and not has_fair_baseline([*studies, *rivals]):
         found.append(f"Momentum alone may explain a gain over SGD; a fair baseline is {FAIR_BASELINE}.")
-    return list(dict.fromkeys([*found, *_warn_of_edges(races)]))
+    return list(dict.fromkeys([*found, *warn_of_mean_model(studies), *_warn_of_edges(races)]))
 
 
 def _warn_of_missing_times(race: Race) -> Iterator[str]:

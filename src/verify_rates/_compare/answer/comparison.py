@@ -59,7 +59,7 @@ if TYPE_CHECKING:
     from verify_rates.theory._typeset.text import Latex
 
 with later():
-    from verify_rates._compare.answer.latex import typeset_theorems
+    from verify_rates._compare.answer.latex import typeset_comparison
 
 FORMAT, FORMAT_OF_MAP = "comparison 1", "comparison map 1"
 # The fields that the data have only where they apply.
@@ -149,10 +149,10 @@ class Comparison(Plain):
         return "\n\n".join([long_text(self), *describe_each_study(self)])
 
     def latex(self) -> Latex:
-        """The theorems side by side: their bounds, their step sizes, and their orders in seconds."""
+        """The table of times, and the theorems: their bounds, step sizes, and orders in seconds."""
         if self.over:
             raise Unsupported("LaTeX for a map, whose cells have bounds of their own; compare without over")
-        return typeset_theorems(self.studies)
+        return typeset_comparison(self.sweeps, self.network)
 
     def plot(
         self,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from verify_rates._compare.answer.doubts import list_warnings
+from verify_rates._compare.answer.doubts import list_warnings, warn_of_mean_model
 from verify_rates._compare.answer.races import Race
 from verify_rates._compare.answer.tuned_values import name_as_tuned
 from verify_rates._compare.answer.winners import fastest
@@ -20,6 +20,7 @@ def list_figure_warnings(races: Sequence[Race], *, of_winners: bool = True) -> l
         for race, own in zip(races, found, strict=True)
         for sentence in own
     ]
+    sentences += warn_of_mean_model(study for race in races for study in race.studies)
     return without_folders(list(dict.fromkeys(sentences)))
 
 

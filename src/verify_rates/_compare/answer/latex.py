@@ -1,4 +1,4 @@
-"""The theorems of a comparison, side by side in LaTeX.
+"""The times of a comparison and its theorems, in LaTeX.
 
 The text is meant for a paper.  It states the assumptions once, and then each method's bound, its conditions, and the
 order of its seconds to the accuracy.  A ``Study`` is one method on one problem, and its ``statement`` has the bound as
@@ -8,10 +8,15 @@ contradict has ``objections``, and is left out.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Sequence
 
+from verify_rates._compare.answer import short_answer as short
+from verify_rates._compare.answer.caveats import list_caveats
+from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import Basis, Outcome, Statement, Study
-from verify_rates._compare.answer.text import bound_class
+from verify_rates._compare.answer.text import Sweep, bound_class, has_verdict
+from verify_rates._support.folders import without_folders
 from verify_rates.errors import Unsupported
 from verify_rates.theory._typeset.sums import ROW_WIDTH, equation, width
 from verify_rates.theory._typeset.text import (
@@ -22,16 +27,26 @@ from verify_rates.theory._typeset.text import (
     NewParagraph,
     Paragraph,
     Verbatim,
+    Written,
     text_in_latex,
+    text_in_markdown,
 )
 
 ASSUMED = (
     r"Each of the $n$ workers has an $L$-smooth function, which may be $\mu$-strongly convex. "
     r"Its gradients are unbiased and independent given the past, with a variance of at most $\sigma^2$. "
-    r"The workers' gradients differ from their mean by at most $\zeta^2$ in mean square, "
-    r"and by $\zeta_\star^2$ at the minimiser. $D$ is the first squared distance, and $F_0$ the first gap; "
-    r"all memories start at 0. A round has $H$ steps, and an average arrives $\tau$ rounds late."
+    r"All memories start at 0. Where the workers' models differ, a bound is about their mean."
 )
+SYMBOLS = {  # each is defined if its pattern occurs in a formula
+    r"\\zeta(?!_)": r"The workers' gradients differ from their mean by at most $\zeta^2$ in mean square.",
+    r"\\zeta_": r"At the minimiser, the workers' gradients have a mean square of at most $\zeta_\star^2$.",
+    "D(?![a-z])": "$D$ is the first squared distance.",
+    "F_": "$F_0$ is the first gap.",
+    "H": "A round has $H$ steps.",
+    r"\\tau": r"An average arrives $\tau$ rounds late.",
+    "M": "$M$ is the maximum in an order of seconds.",
+}
+MAX_NETWORKS = 6  # in one table, so that it fits the page
 MIXING = r"Gossip uses one symmetric mixing matrix, whose other eigenvalues lie in $[-s, s]$."
 COMPRESSORS = {
     "contractive": r" needs $\mathbb E\|C(v) - v\|^2 \le (1 - \delta) \|v\|^2$ of its compressor.",
@@ -39,31 +54,63 @@ COMPRESSORS = {
 }
 COSTS = (
     r"Here $T_{\mathrm{comp}}$ is the time of a gradient. $T_{\mathrm{lat}}$ and $T_{\mathrm{bw}}$ are the latency and "
-    r"the transfers of a round, the latter divided by the share that is sent. $M$ is the maximum in an order."
+    r"the transfers of a round, the latter divided by the share that is sent."
 )
 
 
-def typeset_theorems(studies: Sequence[Study]) -> Latex:
-    """Typeset, for each class of functions and measure, the bounds of all methods, their step sizes and seconds."""
+def typeset_comparison(sweeps: Sequence[Sweep], network: str) -> Latex:
+    """Typeset the table of the short answer with its caveats, and then the theorems, if there are any."""
+    races, studies = make_races(sweeps), sweeps[0].studies
     if not any(study.is_measured for study in studies):
-        raise Unsupported("LaTeX of this comparison: it shows the bounds, and only the prediction was asked for")
+        raise Unsupported("LaTeX of this comparison: it shows runs and bounds, and only the prediction was asked for")
+    blocks: list[Block] = []
+    places = range(len(races[0].networks))
+    for race in races:
+        heading = "; ".join([short.heading_of(race), *short.legend_of([race], places)])
+        blocks.append(NewParagraph(Verbatim(without_folders(f"{heading}."))))
+        for start in places[::MAX_NETWORKS]:
+            shown = places[start : start + MAX_NETWORKS]
+            blocks.append(_table([*short.rows_of_networks(race, shown)], [*short.rows_of_times(race, shown)]))
+    remarks = [*list_caveats(sweeps, races), *short.name_defaults(studies)]
+    remarks += short.warn_of_step_sizes([point for race in races for case in race.cases for point in case])
+    note = " ".join([f"Wall-clock time is simulated: {network}.", *remarks])
+    return Latex.of([*blocks, Paragraph(Verbatim(without_folders(note))), *_typeset_theorems(studies)])
 
+
+def _table(head: Sequence[Sequence[str]], body: Sequence[Sequence[str]]) -> Written:
+    """Typeset rows of plain text.  Braces keep the end of a row from swallowing a star."""
+    rows, columns = [*head, *body], len(head[0]) - 1
+    lines = [" & ".join(f"{{{text_in_latex(cell.strip())}}}" for cell in row) + r" \\" for row in rows]
+    lines.insert(len(head), r"\hline")
+    latex = [rf"\begin{{center}}\begin{{tabular}}{{l{'r' * columns}}}", *lines, r"\end{tabular}\end{center}"]
+    markdown = [" | ".join(text_in_markdown(cell.strip()) for cell in row) for row in rows]
+    markdown.insert(1, "---" + " | ---:" * columns)
+    return Written("\n".join(latex), "\n".join(markdown))
+
+
+def _typeset_theorems(studies: Sequence[Study]) -> list[Block]:
+    """Typeset, for each class of functions and measure, the bounds of all methods, their step sizes and seconds."""
     groups: dict[tuple[str, str], dict[str, Statement]] = {}
     for study in studies:
         if study.statement and not study.objections:
             groups.setdefault((bound_class(study), study.statement.quantity), {})[_name(study)] = study.statement
     doubts = [doubt for doubt in dict.fromkeys(_describe_doubt(study) for study in studies if study.statement) if doubt]
-    if not groups and not doubts:
-        raise Unsupported("LaTeX of this comparison: none of its methods has a bound for all parameters")
-    doubts += dict.fromkeys(_describe_missing_bound(study) for study in studies if not study.statement)
+    if groups or has_verdict(studies):
+        doubts += dict.fromkeys(_describe_missing_bound(study) for study in studies if not study.statement)
 
-    blocks: list[Block] = [Paragraph(ASSUMED)] if groups else []
+    formulas = " ".join(
+        " ".join([statement.bound_latex, *statement.region_latex, statement.seconds_latex, statement.remarks_latex])
+        for group in groups.values()
+        for statement in group.values()
+    )
+    meanings = [meaning for pattern, meaning in SYMBOLS.items() if re.search(pattern, formulas)]
+    blocks: list[Block] = [NewParagraph(" ".join([ASSUMED, *meanings]))] if groups else []
     if any(study.assumes_mixing and not study.objections for study in studies):
         blocks.append(Paragraph(MIXING))
     for (functions, quantity), group in groups.items():
         blocks += _typeset_bounds(functions, quantity, group)
         blocks += _typeset_seconds(group)
-    return Latex.of([*blocks, *(NewParagraph(Verbatim(doubt)) for doubt in doubts)])
+    return [*blocks, *(NewParagraph(Verbatim(doubt)) for doubt in doubts)]
 
 
 def _describe_missing_bound(study: Study) -> str:

@@ -24,7 +24,7 @@ from verify_rates._compare.answer.panels import (
     panels_of,
 )
 from verify_rates._compare.answer.races import Race
-from verify_rates._compare.answer.short_answer import heading_of, warn_of_step_sizes, write_closing
+from verify_rates._compare.answer.short_answer import heading_of, name_defaults, warn_of_step_sizes, write_closing
 from verify_rates._compare.answer.tables import align_columns, describe_choice
 from verify_rates._compare.answer.tuned_values import describe_settings, tuned_values
 from verify_rates._compare.answer.winners import fastest, is_undecided
@@ -173,6 +173,7 @@ def findings(result: Map, rows: Sequence[Sequence[Panel]]) -> Iterator[str]:
             sentences += [_compare_with_runs(panel, runs) for panel in others]
             yield from (_end_sentence(sentence, runs, len(rows)) for sentence in sentences)
     studies = result.studies
+    yield from name_defaults(studies)
     yield from warn_of_step_sizes([point for study in studies for point in study.points])
     # A study has an `origin` or a `bound_accuracy` if its bound was asked for.
     unproved = [

@@ -69,6 +69,7 @@ def _notes_on_problem(groups: Sequence[Sequence[Study]]) -> Iterator[str]:
         yield from describe_setup(study)
         yield from study.remarks
         yield from _describe_what_is_missing(study)
+        yield from qualify_bound(study)
     yield from describe_asynchrony([study for studies in groups for study in studies])
 
 
@@ -106,12 +107,11 @@ def _warn_of_unfair_tuning(groups: Sequence[Sequence[Study]]) -> Iterator[str]:
         yield f"Warning: a wider range may be faster where the best value lies at its end, as for {named}"
 
 
-def describe_setup(study: Study) -> Iterator[str]:
-    """Name the method's compressor, and the hyper-parameters that nobody has tuned."""
-    parts = [study.compressor] if study.compressor else []
-    if study.defaults:
-        values = ", ".join(f"{name} = {value:g}" for name, value in study.defaults.items())
-        parts.append(f"the defaults {values}" if len(study.defaults) > 1 else f"the default {values}")
+def describe_setup(study: Study, briefly: bool = False) -> Iterator[str]:
+    """Name the compressor and the untuned values.  ``briefly`` omits a given compressor, and options that are off."""
+    parts = [study.compressor] if study.compressor and not (briefly and "compressor=" in study.method) else []
+    if defaults := [f"{name} = {value:g}" for name, value in study.defaults.items() if value or not briefly]:
+        parts.append(f"the {'defaults' if len(defaults) > 1 else 'default'} {', '.join(defaults)}")
     if study.fixed:  # only in results that version 1.0 has stored
         values = ", ".join(f"{name} = {text}" for name, text in study.fixed.items())
         parts.append(f"{values}, as its bound requires")
@@ -120,7 +120,7 @@ def describe_setup(study: Study) -> Iterator[str]:
 
 
 def _describe_what_is_missing(study: Study) -> Iterator[str]:
-    """Explain each time, prediction or edge of the band that the method lacks, and what weakens its bound."""
+    """Explain each time, prediction or edge of the band that the method lacks."""
     name = study.title
     if study.shortfall:
         yield f"{name} does not reach the accuracy on every network: {study.shortfall}"
@@ -128,6 +128,11 @@ def _describe_what_is_missing(study: Study) -> Iterator[str]:
         yield study.why_no_prediction
     if study.why_not_forced:
         yield f"The worst case of {name} has no lower edge: {study.why_not_forced}"
+
+
+def qualify_bound(study: Study) -> Iterator[str]:
+    """Say what weakens the method's bound."""
+    name = study.title
     if study.basis is Basis.ORDER:  # a claim in O(...), whose id is the `origin`
         yield f"The claim {study.origin} has unknown constants, which the table sets to 1"
     elif study.basis is Basis.RATE:  # proved for given numbers; `origin` says why there is no theorem

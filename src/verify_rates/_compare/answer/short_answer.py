@@ -13,9 +13,10 @@ from collections.abc import Iterator, Sequence
 from verify_rates._compare.answer import text
 from verify_rates._compare.answer.caveats import list_caveats
 from verify_rates._compare.answer.headline import Finish, write_headline
+from verify_rates._compare.answer.notes import describe_setup, qualify_bound
 from verify_rates._compare.answer.races import Race, make_races
 from verify_rates._compare.answer.result import Basis, Point, Study
-from verify_rates._compare.answer.tables import align_columns, rows_of_study
+from verify_rates._compare.answer.tables import BOUND_LABELS, align_columns, rows_of_study
 from verify_rates._compare.answer.text import Sweep
 from verify_rates._compare.answer.winners import TIE
 from verify_rates._compare.number_formats import format_number, format_quantity, format_ratio
@@ -30,15 +31,19 @@ MAX_COLUMNS = 12  # of times
 NETWORK_ROWS = {"latency": "latency", "bandwidth": "bandwidth, Gbit/s", "delta": "delta"}
 
 
-def short_answer(sweeps: Sequence[Sweep], network: str, advice: Sequence[str]) -> str:
+def short_answer(sweeps: Sequence[Sweep], network: str, advice: Sequence[str], with_bounds: bool = False) -> str:
     races, studies = make_races(sweeps), sweeps[0].studies
     remarks = [
         *list_caveats(sweeps, races),
+        *name_defaults(studies),
         *explain_open_verdict(studies),
+        *dict.fromkeys(_explain_bounds(races) if with_bounds else ()),
         *describe_theory(studies, races),
         f"Wall-clock time is simulated: {network}.",
     ]
-    return paragraphs(_write_opening(studies, races), tabulate_seconds(races), write_closing(remarks, advice))
+    return paragraphs(
+        _write_opening(studies, races), tabulate_seconds(races, with_bounds), write_closing(remarks, advice)
+    )
 
 
 def write_closing(remarks: Sequence[str], advice: Sequence[str]) -> list[str]:
@@ -52,6 +57,21 @@ def _write_opening(studies: Sequence[Study], races: Sequence[Race]) -> list[str]
         return winners
     findings = text.list_findings([study for study in studies if text.is_verdict_first([study])])
     return [text.verdict_line(studies), *(wrapped(finding, "  ", "    ") for finding in findings), *winners]
+
+
+def name_defaults(studies: Sequence[Study]) -> list[str]:
+    """Return a paragraph on the compressors and untuned values that no title shows."""
+    sentences = dict.fromkeys(f"{note}." for study in studies for note in describe_setup(study, briefly=True))
+    return [" ".join(sentences)] if sentences else []
+
+
+def _explain_bounds(races: Sequence[Race]) -> Iterator[str]:
+    for race in races:
+        where = f" ({race.name})" if len(races) > 1 else ""
+        for study in race.studies:
+            if study.bound_accuracy not in ("", study.accuracy):
+                yield f"The bound of {study.title} is the time until {study.bound_accuracy}{where}."
+            yield from (f"{note}{where}." for note in qualify_bound(study))
 
 
 def explain_open_verdict(studies: Sequence[Study]) -> Iterator[str]:
@@ -69,7 +89,7 @@ def describe_theory(studies: Sequence[Study], races: Sequence[Race]) -> Iterator
         # The basis RUNS means that a method has no bound.
         has_all = all(study.is_tested and study.basis is not Basis.RUNS for study in studies)
         untested = "" if has_all else ", but some methods have no tested bound"
-        yield f"Separate runs on hard functions stay under the bounds{untested}."
+        yield f"We also proved worst-case bounds, which held in tests on hard functions{untested}."
     yield from warn_of_step_sizes([point for race in races for points in race.cases for point in points])
 
 
@@ -79,18 +99,18 @@ def warn_of_step_sizes(points: Sequence[Point]) -> Iterator[str]:
     longest = max(filter(math.isfinite, ratios), default=1.0)
     if longest > TIE:
         times = format_ratio(longest)
-        yield f"The bounds are not about the tuned runs, whose learning rates are up to {times} times theirs."
+        yield f"Worst-case bounds are not about the tuned runs, whose learning rates are up to {times} times larger."
 
 
 # --- the table --------------------------------------------------------------------------------------------------------
 
 
-def tabulate_seconds(races: Sequence[Race]) -> list[str]:
+def tabulate_seconds(races: Sequence[Race], with_bounds: bool = False) -> list[str]:
     """Return the table of all problems.  If it is too wide, it takes fewer networks, evenly spread."""
     count = len(races[0].networks)
     for columns in range(min(count, MAX_COLUMNS), 0, -1):
         indices = [round(column * (count - 1) / max(columns - 1, 1)) for column in range(columns)]
-        times = [row for race in races for row in rows_of_times(race, indices)]
+        times = [row for race in races for row in rows_of_times(race, indices, with_bounds)]
         rows = align_columns([*rows_of_networks(races[0], indices), *times])
         if max(map(len, rows)) <= COLUMNS:
             break
@@ -100,7 +120,7 @@ def tabulate_seconds(races: Sequence[Race]) -> list[str]:
     lines = [next(remaining) for _ in rows_of_networks(races[0], indices)]
     for race in races:
         lines.append(wrapped(heading_of(race)))
-        lines += [next(remaining) for _ in rows_of_times(race, indices)]
+        lines += [next(remaining) for _ in rows_of_times(race, indices, with_bounds)]
 
     legend = legend_of(races, indices)
     if left_out := count - len(indices):
@@ -132,14 +152,17 @@ def rows_of_networks(race: Race, indices: Sequence[int]) -> Iterator[list[str]]:
             yield [label, *(f"{cell} " for cell in cells)]
 
 
-def rows_of_times(race: Race, indices: Sequence[int]) -> Iterator[list[str]]:
+def rows_of_times(race: Race, indices: Sequence[int], with_bounds: bool = False) -> Iterator[list[str]]:
     """Yield a row of seconds for each method.  A single method leaves room for its interval and its tuned settings."""
     cases = [race.cases[index] for index in indices]
-    if len(race.studies) == 1:
-        yield from _rows_of_one_method(race.studies[0], [point for (point,) in cases])
-        return
     for method, study in enumerate(race.studies):
-        yield [_label(study), *(format_number(points[method].tuned) + _mark(race, points, method) for points in cases)]
+        own = [points[method] for points in cases]
+        if len(race.studies) == 1:
+            yield from _rows_of_one_method(study, own)
+        else:
+            yield [_label(study), *(format_number(case[method].tuned) + _mark(race, case, method) for case in cases)]
+        if with_bounds and (label := BOUND_LABELS.get(study.basis)):
+            yield [f"  worst case, {label}", *rows_of_study(study, own)[label]]
 
 
 def _rows_of_one_method(study: Study, points: Sequence[Point]) -> Iterator[list[str]]:

@@ -84,6 +84,19 @@ def is_plain_sgd(experiment: Experiment, choice: Choice) -> bool:
     return _takes_steps_of(_Reference(SGD, {}), experiment, choice)
 
 
+def keeps_models_apart(experiment: Experiment, choice: Choice) -> bool:
+    """Return whether workers with different data still have different models at the end of a round."""
+    runner, settings = _uncompressed_runner(experiment), _probe_settings(experiment, choice)
+    gossips = "gossip" in experiment.entry.operations
+    try:
+        problem = get_problem("quadratic", n=experiment.task.problem.n, d=DIMENSION, zeta2_star=1.0)
+        task = Task(problem, convex=True, target=1.0)
+        models = runner.displacement(task, settings, GAMMA, 2 * runner.steps_per_round(settings))
+    except (Unsupported, UsageError, AttributeError):  # there is one worker, or the step needs its own problem
+        return gossips
+    return (gossips and experiment.entry.compresses) or not np.allclose(models, models[0], equal_nan=True)
+
+
 def name_simpler_method(experiment: Experiment, choice: Choice) -> str:
     """Return "plain SGD" or "synchronous SGD with momentum" if it takes their steps at this choice; else nothing."""
     if is_plain_sgd(experiment, choice):

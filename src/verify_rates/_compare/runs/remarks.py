@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterable, Iterator
 
 from verify_rates._compare.number_formats import (
     JUMPED,
+    MEAN_MODEL,
     TOO_FEW_STEPS,
     UNCOMPRESSED,
     format_number,
@@ -19,7 +20,7 @@ from verify_rates._compare.number_formats import (
 )
 from verify_rates._compare.question.settings import DELTA, Choice
 from verify_rates._compare.runs.experiment import Experiment
-from verify_rates._compare.runs.probes import is_plain_sgd
+from verify_rates._compare.runs.probes import is_plain_sgd, keeps_models_apart
 from verify_rates._compare.runs.step_size_search import Ending, Tuned
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.problems._gradient_accumulation import is_noisy
@@ -34,6 +35,8 @@ def describe_runs(experiment: Experiment, chosen: Collection[Choice]) -> Iterato
     task, name = experiment.task, experiment.entry.title
     if task.allocates:
         yield "The workers keep the sum of their vectors, so the task is to allocate it: their gradients must agree"
+    elif any(keeps_models_apart(experiment, choice) for choice in set(chosen)):
+        yield f"The error of {name} {MEAN_MODEL}"
     if task.is_nudged:
         yield "All runs start at a random point next to 0, since a method cannot leave 0 itself"
     for parameter, tie in experiment.entry.derived.items():  # it follows from the compressor or from the sample
@@ -103,14 +106,14 @@ def _describe_messages(experiment: Experiment) -> Iterator[str]:
 def warn_of_brief_runs(experiment: Experiment, best: Iterable[tuple[Choice, Tuned]]) -> Iterator[str]:
     """Warn if a run ends after so few messages that it says little about the method.
 
-    On a nonconvex loss, one step of just the right length can make the gradient small.  On a convex one, a brief run
-    is a real merit of a method, unless plain SGD is done at once too.
+    On a nonconvex loss, one step of just the right length can make the gradient small.  On a convex one, few rounds of
+    many local steps are a real merit of a method, but few steps show that the task is too easy.
     """
-    brief = [
-        choice
+    brief = {
+        choice: tuned.convergence.steps
         for choice, tuned in best
         if tuned.convergence.steps <= BRIEF_LAGS * experiment.runner.lag(experiment.complete(choice))
-    ]
+    }
     if brief and experiment.task.measure == "grad_norm":
         yield (
             f"Warning: some runs end after a few messages, so they {JUMPED}, "
@@ -118,6 +121,8 @@ def warn_of_brief_runs(experiment: Experiment, best: Iterable[tuple[Choice, Tune
         )
     elif any(is_plain_sgd(experiment, choice) for choice in brief):
         yield f"Warning: SGD can finish within {BRIEF_LAGS} steps, {TOO_FEW_STEPS}; lower the target"
+    elif any(steps <= BRIEF_LAGS for steps in brief.values()):
+        yield f"Warning: some runs finish within {BRIEF_LAGS} steps, {TOO_FEW_STEPS}; lower the target"
 
 
 def explain_shortfall(experiment: Experiment, tuned: Tuned) -> str:
