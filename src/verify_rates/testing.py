@@ -44,7 +44,7 @@ _CLASSES = ("smooth_strongly_convex", "smooth_convex", "smooth")  # each lies wi
 
 
 def for_all(
-    *strategies: st.SearchStrategy[object], max_examples: int | None = None
+    *strategies: st.SearchStrategy[object], max_examples: int | None = None, **named: st.SearchStrategy[object]
 ) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """``hypothesis.given`` without its deadline of 0.2 s, which one semidefinite program can pass.
 
@@ -52,7 +52,7 @@ def for_all(
 
     Parameters
     ----------
-    strategies : strategies of Hypothesis, one for each argument of the test.
+    strategies, named : strategies of Hypothesis, one for each argument of the test.
     max_examples : the number of cases; by default that of Hypothesis, which allows no second ``settings`` on a test.
 
     Returns
@@ -73,7 +73,7 @@ def for_all(
     suppressed = [*hypothesis.settings().suppress_health_check, *patient]
     count = hypothesis.settings().max_examples if max_examples is None else whole(max_examples, "max_examples")
     settings = hypothesis.settings(deadline=None, suppress_health_check=suppressed, max_examples=count)
-    return lambda test: settings(hypothesis.given(*strategies)(test))
+    return lambda test: settings(hypothesis.given(*strategies, **named)(test))
 
 
 def problems(

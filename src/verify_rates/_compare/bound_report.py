@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
@@ -109,6 +110,9 @@ def times_to_target(answer: Guarantee, target: float, network: Mapping[str, obje
     setup = answer.history.setup
     run = CheckedRun(answer, RunClock(setup, network) if setup and network is not None else None, target)
     times: dict[str, float | None] = {f"{kind}_steps": steps for kind, steps in run.steps.items()}
+    for sentence in run.clock.describe_network(run.longest) if run.clock else ():
+        if sentence.startswith("Warning"):
+            logging.getLogger("verify_rates").warning("%s", sentence)
     return times | {f"{kind}_seconds": run.seconds(kind) for kind in run.steps}
 
 

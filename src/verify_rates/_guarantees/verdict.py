@@ -14,6 +14,7 @@ import numpy as np
 
 from verify_rates.solvers._engine.history import History
 
+HINT = "; the problem's option"  # opens the part of a fact that is advice
 LEVEL = 1e-6  # the probability with which random runs may contradict a true bound
 
 
@@ -41,7 +42,7 @@ def describe_task(histories: Sequence[History]) -> str:
     method = ", ".join(filter(None, [first["method"], *values]))
     facts = first.get("problem_facts", {})
     about = [
-        f"{name}: {facts[name].partition('; ')[0]}" for name in ("data", "regulariser", "gradients") if name in facts
+        f"{name}: {facts[name].partition(HINT)[0]}" for name in ("data", "regulariser", "gradients") if name in facts
     ]
     problem = "; ".join([f"{first['problem']} with n = {first['n']} and d = {first['d']}", *about])
     of_mean = " The error is that of the workers' mean model." if first["topology"] else ""

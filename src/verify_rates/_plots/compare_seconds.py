@@ -21,6 +21,7 @@ from numpy.typing import ArrayLike
 from verify_rates._compare.answer.figure_warnings import list_figure_warnings
 from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import CLOSE, Basis, Study
+from verify_rates._compare.answer.short_answer import name_defaults
 from verify_rates._compare.answer.tables import describe_fixed
 from verify_rates._compare.answer.text import group_by_problem, problem_class, source_of_steps, upper_edge
 from verify_rates._compare.number_formats import YEAR, format_duration, format_number, format_quantity
@@ -88,7 +89,7 @@ def seconds_figure(result: Comparison, width: float, has_strip: bool) -> Figure:
 def tuned_and_modelled(studies: Sequence[Study], network: str) -> str:
     """For a caption."""
     batch = ", with its batch," * any(study.tuning and len(study.tuning.batches) > 1 for study in studies)
-    tuned = f"Each method{batch} is tuned for each network."
+    tuned = " ".join([f"Each method{batch} is tuned for each network.", *name_defaults(studies)])
     return f"{tuned} Steps are {source_of_steps(studies[0])}, and seconds modelled: {network}."
 
 

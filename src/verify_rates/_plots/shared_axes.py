@@ -8,7 +8,9 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from itertools import combinations
 
+import numpy as np
 from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.colors import to_hex
@@ -19,6 +21,7 @@ from verify_rates._support.plain_data import no_formula
 from verify_rates.solvers._engine.history import History
 
 _ATTRIBUTE = "_drawn_run"
+SAME_CURVE, WIDER = 0.03, 1.5  # the relative distance at which a line hides another, and the points that this gains
 HIDDEN = "_hidden"  # a legend leaves out a label that begins with an underscore
 # The style of each curve that is known about a run.  Its entry in the legend is shared by all runs.
 STYLES = {"proved bound": "--", "exact expectation": ":"}
@@ -34,6 +37,7 @@ class DrawnRun:
     known: dict[str, Line2D] = field(default_factory=dict)
     floor: Line2D | None = None
     remark: str = ""
+    spread: str = ""  # what the curve and its band show
     marks: dict[str, Line2D] = field(default_factory=dict)  # a claim and worst cases, which keep their style
     _as_drawn: dict[Artist, tuple[object, str]] = field(default_factory=dict)
     _own_name: str = ""
@@ -137,4 +141,17 @@ def name_by_differences(axes: Axes) -> None:
         Line2D([], [], color=figures.GREY, linestyle=line.get_linestyle(), marker=line.get_marker(), label=kind)
         for kind, line in kinds.items()
     ]
-    axes.legend(handles=[*axes.get_legend_handles_labels()[0], *shared])
+    _uncover([run.curve for run in runs])
+    _uncover([run.known["proved bound"] for run in runs if "proved bound" in run.known])
+    spreads = {run.spread for run in runs if run.band}
+    legend = axes.legend(handles=[*axes.get_legend_handles_labels()[0], *shared])
+    if len(spreads) == 1:
+        legend.set_title(spreads.pop(), legend.prop)
+
+
+def _uncover(lines: Sequence[Line2D]) -> None:
+    """Widen each line that a later one would hide."""
+    for above, below in combinations(lines[::-1], 2):
+        (x, y), other = np.asarray(below.get_xydata()).T, np.asarray(above.get_xydata()).T
+        if np.isclose(y, np.interp(x, other[0], other[1]), rtol=SAME_CURVE, atol=0).mean() > 1 / 2:
+            below.set_linewidth(max(below.get_linewidth(), above.get_linewidth() + WIDER))

@@ -74,6 +74,8 @@ def _warn_of_missing_times(race: Race) -> Iterator[str]:
 def _warn_of_split(race: Race, races: Sequence[Race]) -> Iterator[str]:
     """Say how the samples were dealt to the workers, unless the comparison has this problem with both splits."""
     splits = {other.split for other in races if other.problem == race.problem}
+    if any("every client has the same weight" in sentence for sentence in race.studies[0].task):
+        yield "The clients differ in size, but have equal weights; the option weights changes that."
     if splits.issuperset(Split):
         return
     if race.split is Split.BY_LABEL:

@@ -15,6 +15,7 @@ from verify_rates._compare.question.entries import Entry
 from verify_rates.solvers._models import compressor_on
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._tensors import Shapes, shapes_of
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors._by_tensor import InTiles
 from verify_rates.solvers.compressors.blocks import BlockTopK, SampledTopK
@@ -25,6 +26,7 @@ Sparsifier = TopK | RandK | BlockTopK | SampledTopK
 SPARSIFIERS = ("topk", "randk", "block_topk", "dct_topk", "sampled_topk")
 CONTRACTIVE, UNBIASED, MASK = "topk", "randk(scaled=true)", "randk"  # the default of each kind
 WIDE_MODEL = 2**24  # entries, enough to resolve every delta
+NOISIER = 2  # a larger factor in 1 + omega gets a warning
 ROUNDING = 1e-12  # relative, of a delta that was computed as k/d
 
 
@@ -140,6 +142,18 @@ class Messages:
         omega = constants.get("omega", math.inf)
         delta = 1 / (1 + omega) if unbiased else max(constants.get("delta", 0.0), 1 - omega)
         return delta if delta > 0 else None
+
+    def warn_of_dimension(self, d: int, entries: int) -> list[str]:
+        """Return a warning if a quantiser is far noisier on the timed model than on the problem that is run."""
+        if self.is_sparse or self.shapes or is_own(self.compressor) or entries <= d:
+            return []
+        in_runs, on_model = (self.compressor.constants(size).get("omega", 0) for size in (d, entries))
+        if 1 + on_model <= NOISIER * (1 + in_runs):
+            return []
+        return [
+            f"Warning: {self.description} has the variance bound omega = {in_runs:.3g} in these runs, "
+            f"but {on_model:.3g} on a model of the timed size, which may need far more steps"
+        ]
 
     def _block_size(self, d: int) -> int:
         """Return the number of entries of which k are kept.  On a model with tensors, blocks are square tiles."""

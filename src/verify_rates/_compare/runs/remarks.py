@@ -25,6 +25,7 @@ from verify_rates._compare.runs.step_size_search import Ending, Tuned
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.problems._gradient_accumulation import is_noisy
 from verify_rates.solvers.topologies import get_topology
+from verify_rates.theory._timeline.symbolic_timeline import entries_of
 
 BRIEF_LAGS = 4  # a run is brief within this many times the steps that a gradient is under way
 SAME_DELTA = 1.1  # a delta that was rounded by less than this factor is not worth a word
@@ -80,6 +81,8 @@ def _describe_messages(experiment: Experiment) -> Iterator[str]:
         )
     if experiment.costs.pieces != 1:
         yield f"The compressor of {name} is timed on pieces of {d} entries, so it saves the same share as in the runs"
+    if messages:
+        yield from messages.warn_of_dimension(d, entries_of(experiment.plan.network["size"]))
     if not (messages and messages.is_sparse):
         return
 

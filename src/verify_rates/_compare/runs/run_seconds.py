@@ -165,6 +165,9 @@ class RunClock:
         if not (isinstance(self._setup.compressor, Identity | None) or self._is_simulated):
             lost = question.asked(self._method, self._hyper, **self._network.given).lost_compression()
             yield from [f"Warning: {lost}"] if lost else []
+        if not isinstance(self._setup.compressor, TwoWay | ByTensor | None):
+            warnings = Messages(self._setup.compressor).warn_of_dimension(problem.d, entries_of(size))
+            yield from (f"{warning}." for warning in warnings)
         if self._warm_up:
             yield f"The time of a step is that after the warm-up of {counted(self._warm_up, 'step')}."
         if self.is_asynchronous:

@@ -7,7 +7,6 @@ import inspect
 import random
 import re
 import sys
-import sysconfig
 import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
@@ -21,8 +20,8 @@ import numpy as np
 from verify_rates.checks._theorem_functions.execution.let import Let
 from verify_rates.checks._theorem_functions.theorem import Theorem
 from verify_rates.errors import UsageError
+from verify_rates.solvers._tracing.side_effects import of_library
 
-_LIBRARIES = tuple(sysconfig.get_path(name) for name in ("stdlib", "purelib", "platlib"))
 _GENERATORS = (random.Random, np.random.Generator, np.random.RandomState)
 _RANDOM_NAMES = {"random", "default_rng", "RandomState", "Random", "rvs"}
 _NEVER_LET = ("self", "np", "numpy", "torch", "jnp")  # these have a `real`, an `equal` or a `compress` of their own
@@ -48,7 +47,7 @@ def is_users(thing: object) -> bool:
     else:
         return False
     package = home.partition(".")[0]
-    return package != "verify_rates" and package not in sys.stdlib_module_names and not file.startswith(_LIBRARIES)
+    return package != "verify_rates" and package not in sys.stdlib_module_names and not (file and of_library(file))
 
 
 def list_names(code: CodeType) -> Iterator[str]:

@@ -54,6 +54,8 @@ class Measured(click.ParamType):
             if role not in found:
                 raise UsageError(f"{name} says nothing about the {role}; give it as a number, or from another file.")
             return found[role]
+        if param and param.multiple and re.fullmatch(r"[\d.]+ ?[a-z]+([,|] ?[\d.]+ ?[a-z]+)+", value):
+            raise UsageError(f"{param.opts[0]} takes one value at a time, not {value!r:.60}; repeat it for each.")
         if role == "d":
             return COUNT.convert(units.parameters(value) or value, param, ctx)
         if sentence := understood(value, role):
