@@ -20,6 +20,7 @@ from verify_rates.checks._theorem_functions.search.long_runs import LongRuns
 from verify_rates.checks._theorem_functions.search.orders import Ray
 from verify_rates.checks._theorem_functions.search.runner import Runner
 from verify_rates.checks._theorem_functions.search.samples import bound_mean
+from verify_rates.checks._theorem_functions.source import is_users
 
 pytestmark = pytest.mark.slow
 
@@ -411,3 +412,12 @@ def test_a_short_answer_keeps_all_its_assumptions(monkeypatch):
     report = checked(lambda let: let.claim("it", let.real("eta", at_most=4), 1))
     monkeypatch.setattr("verify_rates.checks._theorem_functions.answer.Answer.assumptions", assumptions)
     assert str(report).count("is long " * 6) == 30
+
+
+@pytest.mark.parametrize(("folder", "is_own"), [("site-packages", False), ("paper", True)])
+def test_a_library_of_another_environment_is_not_the_users_code(folder, is_own, tmp_path):
+    def helper():
+        pass
+
+    helper.__code__ = helper.__code__.replace(co_filename=str(tmp_path / folder / "helper.py"))
+    assert is_users(helper) == is_own

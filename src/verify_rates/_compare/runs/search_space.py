@@ -25,6 +25,7 @@ from verify_rates._compare.runs.costs import Costs
 from verify_rates.errors import UsageError
 
 BETTER = 0.97  # a choice is better if it needs less than this fraction of the seconds
+LONGER_ROUNDS = (4, 16)  # values of H that are tried before local steps are given up
 TOLERANCE = 1.25  # a lower estimate of the steps is wrong if it exceeds the true number by this factor
 
 Steps = Callable[[Choice, float], float]  # of a choice; it may say inf where they exceed the second argument
@@ -104,11 +105,18 @@ class SearchSpace:
         converging = [choice for choice in steps if steps[choice] < math.inf and choice in self]
         return min(converging, key=lambda choice: self.seconds(choice, steps[choice]), default=None)
 
-    def search(self, steps_of: Steps, known: Known) -> Choice:
-        """Descend in each subspace, and then on the whole grid.  ``steps_of`` adds its results to ``known``."""
+    def search(self, steps_of: Steps, known: Known, local_steps: str | None = None) -> Choice:
+        """Descend in each subspace, and then on the whole grid.  ``steps_of`` adds its results to ``known``.
+
+        If the setting called ``local_steps`` ends at 1, longer rounds are tried too.  A second local step may gain
+        nothing where more do, since from then on the steepest worker limits the step size.
+        """
         for subspace in self.subspaces:
             subspace.descend(steps_of, known)
-        return self.descend(steps_of, known)
+        best = self.descend(steps_of, known)
+        if local_steps and best.get(local_steps) == 1 and known.get(best, math.inf) < math.inf:
+            return self.descend(steps_of, known, [best, *(best | {local_steps: H} for H in LONGER_ROUNDS)])
+        return best
 
     def descend(self, steps_of: Steps, known: Known, starts: Iterable[Choice] = ()) -> Choice:
         """Return a locally fastest choice.  The search begins at the starts and at the best known choice."""

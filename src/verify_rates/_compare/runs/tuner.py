@@ -166,7 +166,8 @@ class Tuner:
         for choice in (*self._adopted, *predicted_and_measured):
             self._tune_gamma(space, choice, math.inf)
         # Steps vary with the seeds, so the search looks two grid points far.
-        return replace(space, reach=2).search(partial(self._tune_gamma, space), self._search_steps)
+        steps_of = partial(self._tune_gamma, space)
+        return replace(space, reach=2).search(steps_of, self._search_steps, self._experiment.entry.round_length)
 
     def _measure_close_neighbours(self, space: SearchSpace, best: Choice) -> None:
         """Give fresh seeds to the neighbours whose search comes close to the best time."""

@@ -30,7 +30,6 @@ from verify_rates.theory._quadratic.prediction.compression import is_roughly_mod
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS
 
 RUNNER_UP = 1.5  # runs also try the best choice of a subspace if it is predicted within this factor of the best
-LONGER_ROUNDS = (4, 32)  # values of H that are predicted before local steps are given up
 MAX_MODELS = 2  # that a process remembers; a comparison has two tasks by default
 # Beyond these limits, only runs can vouch for a prediction.
 MAX_MISFIT = 20  # the factor between the norms of the first gradient on the problem and on its model
@@ -120,16 +119,8 @@ class Predictor:
 
     def search(self, space: SearchSpace) -> None:
         """Predict the choices that a local search for the fastest one visits."""
-        if self.why_none:
-            return
-
-        def steps_of(choice: Choice, _: float) -> float:
-            return self(choice).steps
-
-        best = space.search(steps_of, self.steps)
-        # A second local step can gain nothing, since the steepest worker then limits the step size.  More steps can.
-        if (name := self._experiment.entry.round_length) and best.get(name) == 1:
-            space.descend(steps_of, self.steps, [best, *(best | {name: H} for H in LONGER_ROUNDS)])
+        if not self.why_none:
+            space.search(lambda choice, _: self(choice).steps, self.steps, self._experiment.entry.round_length)
 
     def favourites(self, space: SearchSpace) -> list[Choice]:
         """Return the fastest choice so far, and those of the subspaces that come close.  None may converge.

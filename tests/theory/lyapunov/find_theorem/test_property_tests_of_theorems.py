@@ -8,7 +8,7 @@ from hypothesis import HealthCheck, Phase, given, settings
 
 import verify_rates as vr
 from verify_rates.checks._attacks.growth.comparison_claims import claim_of_theorem
-from verify_rates.testing import assert_holds, cases
+from verify_rates.testing import assert_holds, cases, for_all, problems
 from verify_rates.theory._lyapunov.stored import FOLDER, stored_names, stored_theorem
 
 RUNS = "runs on quadratic"
@@ -140,3 +140,9 @@ def test_a_file_that_proves_nothing_is_refused(tmp_path):
         file.write_text(text)
         with pytest.raises(vr.UsageError, match="is refused"):
             cases(file)
+
+
+@pytest.mark.slow
+@for_all(problem=problems(most_workers=1), max_examples=2)
+def test_a_strategy_can_be_named(problem):
+    assert problem.n == 1
