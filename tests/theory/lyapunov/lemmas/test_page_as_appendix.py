@@ -43,7 +43,7 @@ def ef21_with_heavy_ball(s, w, h, t):
 def test_a_page_that_loses_convergence_without_compression_says_so():
     formula = vr.rate(ef21_with_heavy_ball, {"gamma": 0.002}, delta=0.5, **NONCONVEX).formula()
     page = formula.latex()
-    assert "at least as good" not in page and "(without compression)" in page
+    assert "no order of" not in page and "(without compression)" in page
     assert r"No step size removes $\frac{(1 - \eta) \sigma^{2}}{n}$" in page
     assert "a worse order" in formula._about_page
 

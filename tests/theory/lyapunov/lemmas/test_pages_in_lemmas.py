@@ -43,14 +43,14 @@ def test_the_proof_fits_four_pages_and_stands_alone(name, tmp_path):
 @pytest.mark.parametrize("name", [*NAMES, "fedavg.nonconvex", "ef_sgd.strong", "diana.strong"])
 def test_the_orders_are_those_of_the_search(name):
     loses_a_factor = name == "ef21.nonconvex"
-    assert proved(name).shortfall.worse == 0 and ("is at least as good" in page(name)) != loses_a_factor
+    assert proved(name).shortfall.worse == 0 and ("no order of" in page(name)) != loses_a_factor
     assert ("(without compression), the theorem above can be worse" in page(name)) == loses_a_factor
 
 
 @pytest.mark.slow
 def test_worse_orders_are_named():
     text = page("dd_ef_sgd.strong")
-    assert "has worse orders than that bound" in text and "at least as good" not in text
+    assert "has worse orders than that bound" in text and "no order of" not in text
 
 
 @pytest.mark.slow
