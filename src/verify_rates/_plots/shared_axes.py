@@ -21,7 +21,8 @@ from verify_rates._support.plain_data import no_formula
 from verify_rates.solvers._engine.history import History
 
 _ATTRIBUTE = "_drawn_run"
-SAME_CURVE, WIDER = 0.03, 1.5  # the relative distance at which a line hides another, and the points that this gains
+SAME_CURVE = 0.03  # the relative distance within which one line hides another
+WIDER = 1.5  # points by which a hidden line is widened
 HIDDEN = "_hidden"  # a legend leaves out a label that begins with an underscore
 # The style of each curve that is known about a run.  Its entry in the legend is shared by all runs.
 STYLES = {"proved bound": "--", "exact expectation": ":"}
@@ -150,8 +151,10 @@ def name_by_differences(axes: Axes) -> None:
 
 
 def _uncover(lines: Sequence[Line2D]) -> None:
-    """Widen each line that a later one would hide."""
+    """Widen each line that a later one would mostly hide."""
     for above, below in combinations(lines[::-1], 2):
-        (x, y), other = np.asarray(below.get_xydata()).T, np.asarray(above.get_xydata()).T
-        if np.isclose(y, np.interp(x, other[0], other[1]), rtol=SAME_CURVE, atol=0).mean() > 1 / 2:
+        x, y = np.asarray(below.get_xydata()).T
+        x_above, y_above = np.asarray(above.get_xydata()).T
+        is_hidden = np.isclose(y, np.interp(x, x_above, y_above), rtol=SAME_CURVE, atol=0)
+        if is_hidden.mean() > 1 / 2:
             below.set_linewidth(max(below.get_linewidth(), above.get_linewidth() + WIDER))
