@@ -105,6 +105,15 @@ def test_a_long_answer_is_noticed(text):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("method", "has_lasting_floor"), [("cgd --delta 0.9", True), ("gd", False)])
+def test_a_floor_that_no_learning_rate_removes_is_named(run, method, has_lasting_floor):
+    """Without error feedback, a biased compressor turns noise into a bias."""
+    text = words(run(f"rate {method} gamma=0.01 --functions smooth --sigma2 1 --workers 1 --formula").stdout)
+    assert text.startswith("Proved for")
+    assert ("does not remove this floor. For your parameter values alone" in text) is has_lasting_floor
+
+
+@pytest.mark.slow
 def test_a_short_rate_keeps_all_its_assumptions():
     rate = vr.rate("ef_sgd", {"gamma": 0.01}, mu=0.1, delta=0.5, sigma2=1, zeta2_star=1, n=4)
     assert all(one in words(rate._short()) for one in [rate.inequality, *rate.assumptions])
