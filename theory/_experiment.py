@@ -118,7 +118,7 @@ class Map:
 
 
 @dataclass(frozen=True)
-class Experiment:
+class PaperExperiment:
     """What a paper is about, and how its page tests that.
 
     Attributes

@@ -7,14 +7,14 @@ import json
 import sys
 from collections.abc import Iterator
 
-from verify_rates._compare.question.axes import make_axes
 from verify_rates._compare.question.entries import read_entry
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.problems import read_tasks
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.bounds import find_bound
 from verify_rates._compare.theory.verdict import STORED, has_stored_theorem, search_counterexample, verdict_key
+from verify_rates._pricing.axes import make_axes
 from verify_rates.theory._lyapunov.stored import stored_names
 
 
@@ -22,7 +22,7 @@ def stored_bounds() -> Iterator[BoundedMethod]:
     plan = Plan(make_axes("1s", None, None), {"size": "50MB"}, {"topology": "ring"}, formula_seconds=0)
     tasks = read_tasks(None, None, None, None, [])
     for method in sorted({name.partition(".")[0] for name in stored_names()}):
-        bounds = (find_bound(Experiment.of(read_entry(method), task, plan), []) for task in tasks)
+        bounds = (find_bound(Entrant.of(read_entry(method), task, plan), []) for task in tasks)
         yield from filter(has_stored_theorem, bounds)
 
 
@@ -32,6 +32,6 @@ if __name__ == "__main__":
     for bounded in stored_bounds():
         question = verdict_key(bounded)
         verdict = known.get(question) or search_counterexample(bounded)
-        print(bounded.experiment.entry.label, verdict[0], flush=True)
+        print(bounded.entrant.entry.label, verdict[0], flush=True)
         lines.append(f"{json.dumps(question)}: {json.dumps(verdict, default=float)}")
     STORED.write_text("{\n" + ",\n".join(lines) + "\n}\n", encoding="utf-8")

@@ -5,8 +5,6 @@ import pytest
 import verify_rates as vr
 from verify_rates._compare.question.entries import read_entry
 from verify_rates._compare.question.grid import read_grid
-from verify_rates._compare.question.values import MAX_WAIT
-from verify_rates._compare.runs.runner import MAX_STEPS
 from verify_rates._sweeps import axes_of, axis
 from verify_rates.solvers.method import get_method
 
@@ -66,6 +64,5 @@ def test_a_sweep_keeps_its_linear_ranges_schedules_and_weights():
 
 @pytest.mark.parametrize(("method", "name"), [("local_sgd", "H"), ("delayed_sgd", "tau")])
 def test_a_cell_without_an_exchange_is_refused(method, name):
-    assert MAX_WAIT == MAX_STEPS
     with pytest.raises(vr.UsageError, match="no communication round"):
         vr.compare(method, over={name: "1|1e9"}, problem="quadratic(d=20)", predict_only=True, jobs=1)

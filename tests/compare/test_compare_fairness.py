@@ -11,14 +11,14 @@ import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison, long_text
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.answer.winners import fastest, is_undecided, tied
-from verify_rates._compare.question.axes import make_axes
 from verify_rates._compare.question.entries import read_entry
 from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.settings import Setting
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.probes import has_momentum
 from verify_rates._compare.runs.tuner import Tuner
+from verify_rates._pricing.axes import make_axes
+from verify_rates._pricing.settings import Setting
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import Method
 
@@ -77,7 +77,7 @@ def said(result):
 def subject_of(method, problem="quadratic(d=4, n=4, mu=0.01)"):
     options = {"engine": "numpy", "topology": "ring"}
     plan = Plan(make_axes("1s", None, None), {"compute": "10ms", "size": "50MB"}, options)
-    return Experiment.of(read_entry(method), Task(get_problem(problem), True, 0.01), plan)
+    return Entrant.of(read_entry(method), Task(get_problem(problem), True, 0.01), plan)
 
 
 # --- the batch ---
@@ -132,10 +132,10 @@ def test_a_list_tunes_a_parameter_and_the_answer_says_so():
 
 @pytest.mark.slow
 def test_a_new_setting_needs_only_its_declaration():
-    experiment = subject_of("heavy_ball")
+    entrant = subject_of("heavy_ball")
     momentum = Setting("beta", (0.0, 0.3, 0.7, 0.99), lambda known, other: 0.0, "beta")
-    lattice = replace(experiment.search_space(experiment.plan.links[0]), settings=(momentum,))
-    measured = Tuner(experiment)
+    lattice = replace(entrant.search_space(entrant.plan.links[0]), settings=(momentum,))
+    measured = Tuner(entrant)
     measured.tune(lattice)
     assert dict(measured.best_on(lattice)[0]) == {"beta": 0.7}
 
@@ -147,8 +147,8 @@ WITHOUT = ("gd", "slowmo(beta=0)", "dd_ef_sgd(tau=3)", "diana", "marina", "scaff
 @pytest.mark.slow
 @pytest.mark.parametrize("method", WITH_MOMENTUM + WITHOUT)
 def test_momentum_is_seen_in_the_steps(method):
-    experiment = subject_of(method)
-    assert has_momentum(experiment, experiment.mildest) == (method in WITH_MOMENTUM)
+    entrant = subject_of(method)
+    assert has_momentum(entrant, entrant.mildest) == (method in WITH_MOMENTUM)
 
 
 @pytest.mark.slow

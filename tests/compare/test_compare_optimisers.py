@@ -57,11 +57,11 @@ class Accepted(Exception):
 @pytest.mark.parametrize("slug", OPTIMISERS)
 def test_compare_accepts_the_optimiser(slug, monkeypatch):
     def instead_of_runs(studying):
-        experiment = studying.experiment
-        lattice = experiment.search_space(experiment.plan.axes[0].links[0])
+        entrant = studying.entrant
+        lattice = entrant.search_space(entrant.plan.axes[0].links[0])
         assert 0 < lattice.seconds_per_step(lattice.mildest) < math.inf
-        assert experiment.runner.eps(experiment.task) > 0
-        assert experiment.task.allocates == (slug == "resource_allocation")
+        assert entrant.runner.eps(entrant.task) > 0
+        assert entrant.task.allocates == (slug == "resource_allocation")
         raise Accepted
 
     monkeypatch.setattr(StudyBuilder, "results", instead_of_runs)

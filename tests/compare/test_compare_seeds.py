@@ -9,14 +9,14 @@ from verify_rates._compare import tie_breaks
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates._compare.answer.winners import summarise
-from verify_rates._compare.question.axes import make_axes
 from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.settings import Choice
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.runner import Run, Runner
 from verify_rates._compare.runs.step_size_search import Ending, Tuned
 from verify_rates._compare.runs.tuner import Tuner
+from verify_rates._pricing.axes import make_axes
+from verify_rates._pricing.settings import Choice
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 
@@ -38,7 +38,7 @@ def measured_anew(monkeypatch, times, afterwards):
         return [[study(title, *afterwards.get(title, times[title]))] for title in titles]
 
     monkeypatch.setattr(tie_breaks, "_serve_requests", measured)
-    subjects = [Experiment(None, "a task", Plan(make_axes("1s", None, None)), None)] * len(times)
+    subjects = [Entrant(None, "a task", Plan(make_axes("1s", None, None)), None)] * len(times)
     tie_breaks.add_seeds_where_open(subjects, [[study(title, *each)] for title, each in times.items()], 1, None)
     return "".join(asked)
 

@@ -5,13 +5,13 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question.axes import make_axes
 from verify_rates._compare.question.entries import read_entry
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.runs.special_case import find_sgd_case
+from verify_rates._pricing.axes import make_axes
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import Method
 
@@ -58,7 +58,7 @@ def values_of_sgd(method):
     plan = Plan(
         make_axes("1s", None, None), {"compute": "10ms", "size": "50MB"}, {"engine": "numpy", "topology": "ring"}
     )
-    found = find_sgd_case(Experiment.of(read_entry(method), Task(get_problem(NOISY), True, 0.01), plan))
+    found = find_sgd_case(Entrant.of(read_entry(method), Task(get_problem(NOISY), True, 0.01), plan))
     return found and dict(found.values)
 
 

@@ -9,13 +9,11 @@ from planted import FAULTS, TRUE, Planted
 
 import verify_rates as vr
 from verify_rates._compare.answer.result import Growth, Outcome
-from verify_rates._compare.question.axes import make_axes
 from verify_rates._compare.question.entries import Entry
-from verify_rates._compare.question.messages import Messages
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.runs.step_size_search import (
     Ending,
@@ -29,6 +27,8 @@ from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.promises import Promise, measure_excess
 from verify_rates._compare.theory.verdict import find_verdict
 from verify_rates._compare.theory.worst_case import WorstCase
+from verify_rates._pricing.axes import make_axes
+from verify_rates._pricing.messages import Messages
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers.method import get_method
@@ -43,12 +43,12 @@ def subject_with(law, convex=True):
     task = Task(get_problem("hard(sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)"), convex, 0.05)
     plan = Plan(make_axes("100ms", None, None), {"compute": "10ms", "size": "50MB"})
     entry = Entry(law.method, {})
-    return BoundedMethod(Experiment.of(entry, task, plan), {}, law)
+    return BoundedMethod(Entrant.of(entry, task, plan), {}, law)
 
 
 def verdict_of(law, convex=True):
-    experiment = subject_with(law, convex)
-    return find_verdict(experiment, WorstCase(experiment))
+    entrant = subject_with(law, convex)
+    return find_verdict(entrant, WorstCase(entrant))
 
 
 def asked(claim, *methods, problem="hard(sigma2=0.01)"):

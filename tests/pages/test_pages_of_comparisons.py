@@ -24,7 +24,7 @@ from verify_rates._pages.experiment.section import section
 from verify_rates._pages.experiment.stored_results import Stored
 from verify_rates.cli import main
 from verify_rates.problems._default_tasks import default_tasks
-from verify_rates.theory._experiment import BANDWIDTH, LOGISTIC, SIGMOID, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import BANDWIDTH, LOGISTIC, SIGMOID, Contender, PaperExperiment, Race, Varied
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
 PAPERS = paper_modules()
@@ -141,7 +141,7 @@ def test_each_answer_reads_its_own_times(raced):
 
 @pytest.mark.slow
 def test_the_figure_draws_each_time_at_its_condition(raced):
-    (axes,) = figure_of("made_up", Experiment("", "", (raced.race,), "")).axes
+    (axes,) = figure_of("made_up", PaperExperiment("", "", (raced.race,), "")).axes
     lines = {line.get_label(): list(line.get_ydata()) for line in axes.lines}
     assert (lines["A"], lines["B"]) == ([2, 3, 4, 40], [1, 8, 80, 800])
     assert [label.get_text() for label in axes.get_xticklabels()[-2:]] == ["100 Mbit/s", "100 Mbit/s,\nbest batch"]

@@ -12,7 +12,7 @@ from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import nearest
-from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
 
@@ -48,7 +48,7 @@ SUMMARY = (
     "the first factor and another group the second, and the groups meet only now and then."
 )
 _SGD = Contender("SGD", "gd")
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="By training thin factors in independent groups, AB-training sends about 70 % less than data-parallel "
     "training, at a similar accuracy.",
     needs="weights of low rank and little bandwidth",

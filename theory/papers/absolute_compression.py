@@ -14,7 +14,7 @@ from verify_rates.solvers.words import World
 from verify_rates.theory._experiment import (
     LOGISTIC,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
     Varied,
 )
@@ -50,7 +50,7 @@ SUMMARY = (
 _BY_LABEL = LOGISTIC.replace(")", ", shards=label)")
 _NARROW_LINK = {"problem": _BY_LABEL, "bandwidth": "100Mbit/s"}
 _EC_SGD = Contender("EC-SGD", "ec_sgd(compressor=hard_threshold(lam=0.15))")
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "With an absolute compressor, such as a hard threshold, error feedback does not suffer from heterogeneous "
         "data as it does with top-k, and variance reduction makes it more accurate."

@@ -10,7 +10,7 @@ from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import pair_distance
-from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import Contender, PaperExperiment, Race, Varied
 from verify_rates.theory._tightness.shared_settings import for_every_worker
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
@@ -45,7 +45,7 @@ SUMMARY = (
     "ACCO keeps computing gradients while the last ones are being averaged. To make up for the delay, it uses half of "
     "each batch to estimate the next model, and takes the next gradients there."
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="ACCO hides the averaging behind the computation, and accumulates gradients for as long as it lasts, so "
     "it trains a language model in less time than data-parallel Adam.",
     needs="an average that takes at least as long as a batch",

@@ -13,7 +13,7 @@ from dataclasses import replace
 from fractions import Fraction
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import LOGISTIC, Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product, tuples
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -72,7 +72,7 @@ _SHUFFLED = Race(
     switched_off=_EQUAL_STEPS,
     batches=(1, 2, 4, 8, 16),
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="Within the same budgets of time and energy, devices train a better model if each takes its own number "
     "of local steps than if all take the same number.",
     needs="devices of unequal speed",

@@ -15,7 +15,7 @@ from fractions import Fraction
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.theory._experiment import BANDWIDTH, LATENCY, Contender, Experiment, Race
+from verify_rates.theory._experiment import BANDWIDTH, LATENCY, Contender, PaperExperiment, Race
 from verify_rates.theory.claims import Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._restated_steps import STALE_COPIES
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -75,7 +75,7 @@ _DELAYED = Race(
     switched_off=_CONSTANT,
     batches=(1, 4, 16),
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="Rounds that grow linearly need far fewer messages for the same accuracy, and they tolerate long delays.",
     needs="a long, noisy run and long delays",
     races=(

@@ -7,7 +7,7 @@ from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import round_grad_norm
-from verify_rates.theory._experiment import SIGMOID, Asked, Contender, Experiment, Map, Race, Varied
+from verify_rates.theory._experiment import SIGMOID, Asked, Contender, Map, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.papers.slowmo import (
     COROLLARY_1,
@@ -52,7 +52,7 @@ UNCLIPPED = "co2(H=48, beta=0.5, tau=1)"
 _OUTER = "alpha=[0.25, 0.5, 1]"
 _TUNED = f"limit=1, {_OUTER}, beta=[0, 0.5, 0.9], penalty=[1, 2, 4]"
 _BOUNDED: Asked = {"problem": SIGMOID, "workers": 8, "latency": "1ms:1s:4"}
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="On a cluster with little bandwidth, CO2 hides all communication and still trains as well as "
     "synchronous SGD or AdamW, so it finishes much sooner.",
     needs="little bandwidth and a run of many rounds",

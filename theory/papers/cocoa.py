@@ -19,7 +19,7 @@ from verify_rates.theory._experiment import (
     LATENCY,
     LOGISTIC,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
 )
 from verify_rates.theory.claims import UNIT_CONVEX, Claim, Optimiser, Paper, claim, product
@@ -66,7 +66,7 @@ SUMMARY = (
     "their own, and exchange one vector in each round."
 )
 _COCOA = "cocoa(ridge=0.0002)"
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "Machines that solve local subproblems between two exchanges reach an accuracy sooner than minibatch methods "
         "when communication is slow."

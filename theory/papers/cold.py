@@ -16,7 +16,7 @@ from verify_rates.theory._experiment import (
     BANDWIDTH,
     Asked,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
     Varied,
 )
@@ -66,7 +66,7 @@ _ON_A_RING: Asked = {"problem": "logistic(lam=0.01, shards=label)", "workers": 8
 _WEIGHTS = "eta=[0.05, 0.1, 0.2, 0.5, 1]"
 _COLD = Contender("COLD", f"cold({_WEIGHTS}, compressor=topk:25%)")
 _NO_BATCH = "The gradients are exact, so there is no batch to choose."
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "Gossip that compresses only the innovation converges linearly on strongly convex problems, and needs fewer "
         "bits than uncompressed gossip."

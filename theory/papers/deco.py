@@ -6,7 +6,7 @@ import math
 from fractions import Fraction
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.theory._experiment import Contender, Experiment, Map, Race, Varied
+from verify_rates.theory._experiment import Contender, Map, PaperExperiment, Race, Varied
 from verify_rates.theory._tightness.shared_settings import for_every_worker
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.sources import Reading, Source
@@ -74,7 +74,7 @@ def _along(name: str) -> Race:
     )
 
 
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="Fitting the delay and the compression to the network makes training up to 5.07 times faster than "
     "distributed SGD, and 1.37 times faster than a static choice of them.",
     needs="a high latency and little bandwidth",

@@ -16,7 +16,7 @@ from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.theory._experiment import Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._restated_steps import RDA_KAPPA, ROBUST_DILOCO
@@ -85,7 +85,7 @@ _FAILURES = Varied(
     },
 )
 _IN_LOCKSTEP = {"compute": "{stalled_compute}", "bandwidth": "{stalled_bandwidth}"}
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="When chips fail often, Decoupled DiLoCo keeps the other learners training, so it loses far less time "
     "than data-parallel training and reaches the same quality.",
     needs="frequent hardware failures",

@@ -9,7 +9,7 @@ from fractions import Fraction
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.words import World
-from verify_rates.theory._experiment import BANDWIDTH, Contender, Experiment, Race
+from verify_rates.theory._experiment import BANDWIDTH, Contender, PaperExperiment, Race
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import PLANE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -64,7 +64,7 @@ SUMMARY = (
     "In DeMo every worker keeps its own momentum, and sends only the largest coefficients of its cosine transform. "
     "What was sent is taken out of the momentum, and the model moves along the sign of the average."
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="DeMo trains a language model as well as data-parallel AdamW, while each worker sends up to 85 times "
     "less data.",
     needs="a wide model and little bandwidth",

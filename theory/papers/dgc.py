@@ -12,7 +12,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import (
     BANDWIDTH,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
 )
 from verify_rates.theory.claims import UNIT_NONCONVEX, Optimiser, Paper, claim, product
@@ -78,7 +78,7 @@ SUMMARY = (
     "Deep gradient compression sends only the largest entries of a worker's accumulated momentum. The other entries "
     "keep accumulating until they are large enough."
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "With momentum correction, workers can drop 99.9 % of the gradient's entries without a loss of accuracy, "
         "which makes training fast on a link of 1 Gbit/s."

@@ -14,7 +14,7 @@ from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import LOGISTIC, Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._floors import floor_claim
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
@@ -48,7 +48,7 @@ SUMMARY = (
 )
 _TOP_K = Contender("Top-k", "ef_sgd(compressor=topk:5%)", {"collective": "doubling_all_gather"})
 _WIDE_TOP_K = Contender("Top-k", "ef_sgd(compressor=topk:1%)", _TOP_K.asked)
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="With many workers on a slow network, gTop-k trains faster than top-k and dense SGD, because its "
     "traffic grows only with the logarithm of the number of workers.",
     needs="many workers and little bandwidth",

@@ -18,7 +18,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import (
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
     Varied,
 )
@@ -74,7 +74,7 @@ SUMMARY = (
     "We found nothing against its Theorem 1: in our counterexample, the worker's own model meets both bounds."
 )
 _UNCACHED = Contender("HET without staleness", "het(pull=0, push=0)")
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "A cache that lets embeddings become stale by up to 100 updates saves most of their traffic, and trains "
         "several times faster than the same system without it."

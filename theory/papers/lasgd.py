@@ -8,7 +8,7 @@ import itertools
 from fractions import Fraction
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.theory._experiment import BANDWIDTH, LOGISTIC, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import BANDWIDTH, LOGISTIC, Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Optimiser, Paper, claim, product
 
 with later():
@@ -39,7 +39,7 @@ SUMMARY = (
     "LASGD averages the workers' models in the background while they keep taking local steps. When the average "
     "arrives, each worker adds the progress that it has made meanwhile."
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="Averaging the models by an all-reduce in the background trains faster than synchronous SGD and than "
     "gossip.",
     needs="an all-reduce that lasts several steps",

@@ -13,7 +13,7 @@ from fractions import Fraction
 from typing import Any, NamedTuple
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import LOGISTIC, Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import (
     DESCRIBED,
     UNIT_NONCONVEX,
@@ -80,7 +80,7 @@ _SHARDED = Race(
     others=(Contender("Dense local SGD", "unequal_local_sgd(H=8, slow=2, K=4, scaled=0)"),),
     batches=(1, 2, 4, 8, 16),
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="Computing while a sparse average is under way shortens training, and adding that progress to the "
     "average beats overwriting it, most of all under long delays.",
     needs="long delays, and the same data on all workers",

@@ -15,7 +15,7 @@ from verify_rates.theory._experiment import (
     LOGISTIC,
     SIGMOID,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
     Varied,
 )
@@ -52,7 +52,7 @@ _CONVEX = {"problem": SAME_DATA[0]}
 _OVER_LATENCY = _CONVEX | {"latency": "1ms:1s:4"}
 _LUPA = Contender("Local SGD with H = 91", "local_sgd(H=91)")
 _SHORT_ROUNDS = Contender("Local SGD with H = 5", "local_sgd(H=5)")
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "Local SGD keeps its linear speed-up with far fewer rounds than earlier analyses asked for, so longer rounds "
         "save time."

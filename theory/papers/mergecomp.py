@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
-from verify_rates.theory._experiment import LOGISTIC, SIGMOID, Asked, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import LOGISTIC, SIGMOID, Asked, Contender, PaperExperiment, Race, Varied
 from verify_rates.theory._tightness.shared_settings import NOISY_FEEDBACK
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, claim, product, tuples
 
@@ -54,7 +54,7 @@ def _in_groups(title: str, groups: str) -> Contender:
 
 _BY_TENSOR = _in_groups("Layer-wise compression", "161")
 _BOUNDED: Asked = {"problem": SIGMOID, "workers": 8, "bandwidth": "100Mbit/s:100Gbit/s:4", "latency": "1ms"}
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="Compressing each tensor by itself can be slower than not compressing at all, and merging the tensors "
     "into two groups makes training up to 3.83 times faster than that.",
     needs="many tensors, a fixed cost for each compression, and a fast link",

@@ -10,7 +10,7 @@ from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._step_inspection import words_at
-from verify_rates.theory._experiment import SIGMOID, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import SIGMOID, Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -78,7 +78,7 @@ SUMMARY = (
     "and each momentum are averaged with periods of their own."
 )
 _ROUNDS = "beta_v=0.99, K_x={K}, K_1={K}, K_v={K}, K_2=0"
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="With a slow momentum, local steps lose nothing against data-parallel Adam, so MT-DAO trains a language "
     "model faster than both that and local Adam.",
     needs="little bandwidth and rounds that outlast the usual momentum",

@@ -7,7 +7,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.theory._experiment import LOGISTIC, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import LOGISTIC, Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import DESCRIBED, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 
 with later():
@@ -55,7 +55,7 @@ _SHUFFLED = Race(
     switched_off=_WAITING,
     batches=(1, 2, 4, 8, 16, 32, 64),
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="OLDSGD needs about as many steps as local decentralised SGD, but hides its exchanges behind them, and "
     "so finishes sooner.",
     needs="exchanges that last about as long as the local steps",

@@ -23,7 +23,7 @@ from verify_rates.theory._experiment import (
     BANDWIDTH,
     Asked,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
     Varied,
 )
@@ -90,7 +90,7 @@ _ON_A_RING: Asked = {"problem": "logistic(lam=0.01, shards=label)", "workers": 8
 _WAITING = Contender("Agents that wait", "resource_agent(compressor=logarithmic(step=0.2))")
 _UNQUANTISED = Contender("Exact messages", "resource_agent(compressor=identity)")
 _NO_BATCH = "The gradients are exact, so there is no batch to choose."
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "The agents keep the sum of their shares at every step and still converge when their messages are delayed and "
         "quantised."

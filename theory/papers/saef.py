@@ -16,7 +16,7 @@ from verify_rates.theory._experiment import (
     SIGMOID,
     Asked,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
     Varied,
 )
@@ -70,7 +70,7 @@ def _race(task: str, asked: Asked, varied: Varied, share: str) -> Race:
     )
 
 
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "Taking the gradient one step ahead, with an occasional average of the errors, trains faster than plain error "
         "feedback."

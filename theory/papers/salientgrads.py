@@ -9,7 +9,7 @@ from typing import Any
 from verify_rates._support.lazy_imports import later
 from verify_rates.theory._experiment import (
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
     Varied,
 )
@@ -66,7 +66,7 @@ SUMMARY = (
     "SalientGrads chooses the important weights once, before training, from the saliencies of all clients. Federated "
     "averaging then trains and sends only these weights."
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "A sparse network that is chosen once from the clients' saliencies trains about as well as the dense one, "
         "with a fraction of the traffic."

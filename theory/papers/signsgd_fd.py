@@ -15,7 +15,7 @@ from verify_rates.solvers.words import World
 from verify_rates.theory._experiment import (
     SIGMOID,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
     Varied,
 )
@@ -75,7 +75,7 @@ SUMMARY = (
 )
 _SHARED_DATA = SIGMOID.replace("batch=8", "batch=64, shards=copies")
 _VOTE = Contender("Majority vote", "signsgd_mv(attackers={attackers})")
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "Weighting the votes keeps signSGD as fast as without an attack while fewer than half of the workers invert "
         "their signs, whereas a majority vote degrades."

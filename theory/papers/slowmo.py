@@ -13,7 +13,7 @@ from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.measures import grad_norm_less_drift
-from verify_rates.theory._experiment import LATENCY, LOGISTIC, SIGMOID, Contender, Experiment, Race
+from verify_rates.theory._experiment import LATENCY, LOGISTIC, SIGMOID, Contender, PaperExperiment, Race
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
@@ -35,7 +35,7 @@ SUMMARY = (
 )
 _LOCAL_SGD = Contender("Local SGD", "local_sgd(H=12)")
 _SLOWMO = "slowmo(H=12, beta=0.7)"
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="An outer step with momentum lets local SGD reach a better model with the same communication.",
     needs="a run of many rounds",
     races=(

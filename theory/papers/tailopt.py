@@ -9,7 +9,7 @@ import math
 from typing import Any
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.theory._experiment import LATENCY, Contender, Experiment, Race, Varied
+from verify_rates.theory._experiment import LATENCY, Contender, PaperExperiment, Race, Varied
 from verify_rates.theory.claims import UNIT_NONCONVEX, Bounded, Claim, Optimiser, Paper, Setting, claim, product
 from verify_rates.theory.protocols._floors import LINE, floor_claim
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
@@ -74,7 +74,7 @@ SUMMARY = (
     "from below, both in the local steps and in the server's step."
 )
 _LOCAL_SGD = Contender("Local SGD", "local_sgd(H=4)")
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="Under gradient noise with heavy tails, Bi2Clip converges where local SGD is unstable, and it trains "
     "language models like Adam without storing or sending any moments.",
     needs="heavy-tailed noise",

@@ -17,7 +17,7 @@ from verify_rates.theory._experiment import (
     BANDWIDTH,
     LOGISTIC,
     Contender,
-    Experiment,
+    PaperExperiment,
     Race,
 )
 from verify_rates.theory.claims import Bounded, Claim, Optimiser, Paper, claim, product
@@ -49,7 +49,7 @@ SUMMARY = (
 )
 _TOP_K = "ef_sgd(compressor=topk:1%)"
 _DENSE = Contender("Dense SGD", "gd")
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline=(
         "Top-k trains about as well as dense SGD while random-k does not, but selecting the entries is so slow that "
         "top-k helps only at low bandwidth."

@@ -7,7 +7,7 @@ from fractions import Fraction
 from typing import Any
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.theory._experiment import BANDWIDTH, Contender, Experiment, Race
+from verify_rates.theory._experiment import BANDWIDTH, Contender, PaperExperiment, Race
 from verify_rates.theory.claims import DESCRIBED, UNIT_NONCONVEX, Claim, Optimiser, Paper, claim, product
 from verify_rates.theory.protocols._stated_rates import OF_A_RATE, StatedRate
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
@@ -57,7 +57,7 @@ SUMMARY = (
     "0/1 Adam freezes Adam's second moment for most steps. The update is then linear, so the workers can send one bit "
     "for each entry, and can skip some rounds altogether."
 )
-EXPERIMENT = Experiment(
+EXPERIMENT = PaperExperiment(
     headline="0/1 Adam sends less data in fewer rounds than 1-bit Adam and converges as well, so it trains language "
     "models up to twice as fast.",
     needs="little bandwidth and a run that outlasts its schedules",

@@ -15,11 +15,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from verify_rates._compare.answer.result import Study
-from verify_rates._compare.number_formats import format_number
 from verify_rates._compare.question.entries import DELAY
-from verify_rates._compare.question.settings import BATCHES, DELTA, Choice
 from verify_rates._compare.runs.deco_controller import AdaptiveDeco, StaticDeco
 from verify_rates._compare.theory.band import Band
+from verify_rates._pricing.number_formats import format_number
+from verify_rates._pricing.settings import BATCHES, DELTA, Choice
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.theory._planning.closed_loop import Setting
 
@@ -39,17 +39,17 @@ class Extremes(NamedTuple):
         return cls(max(delays), min(deltas), delay_varies=len(set(delays)) > 1)
 
 
-def add_bound(experiment: StaticDeco, study: Study) -> Study:
+def add_bound(entrant: StaticDeco, study: Study) -> Study:
     """Return the study of one network with its bound, at the batch of its runs."""
     (point,) = study.points
     batches = point.tuned_batches
-    extremes = _extremes_within(experiment, batches, steps=1)
+    extremes = _extremes_within(entrant, batches, steps=1)
     while True:
-        band = _band_at(experiment, batches, extremes)
+        band = _band_at(entrant, batches, extremes)
         steps = band.proved_steps
         if not math.isfinite(steps):
             break
-        later = _extremes_within(experiment, batches, steps)
+        later = _extremes_within(entrant, batches, steps)
         wider = Extremes(
             max(extremes.tau, later.tau), min(extremes.delta, later.delta), extremes.delay_varies or later.delay_varies
         )
@@ -58,10 +58,10 @@ def add_bound(experiment: StaticDeco, study: Study) -> Study:
         extremes = wider
 
     study = band.add_edges(band.add_verdict(study), band.first_axis)
-    if not (isinstance(experiment, AdaptiveDeco) and math.isfinite(steps)):
+    if not (isinstance(entrant, AdaptiveDeco) and math.isfinite(steps)):
         return study
     followed = min(steps, MAX_FOLLOWED)
-    seconds = experiment.costs.seconds(experiment.mean_link, Choice({BATCHES: batches}), followed) * steps / followed
+    seconds = entrant.costs.seconds(entrant.mean_link, Choice({BATCHES: batches}), followed) * steps / followed
     delays = f"any delays up to {extremes.tau}" if extremes.delay_varies else f"the delay {extremes.tau}"
     remarks = [
         f"The bound of {study.title} is for {delays}, and for every delta from {format_number(extremes.delta)} on"
@@ -76,21 +76,21 @@ def add_bound(experiment: StaticDeco, study: Study) -> Study:
     )
 
 
-def _extremes_within(experiment: StaticDeco, batches: int, steps: float) -> Extremes:
+def _extremes_within(entrant: StaticDeco, batches: int, steps: float) -> Extremes:
     """Return extremes that hold in the first so many steps, from every start."""
-    link, rule = experiment.mean_link, experiment.rule(batches)
-    if not isinstance(experiment, AdaptiveDeco):
+    link, rule = entrant.mean_link, entrant.rule(batches)
+    if not isinstance(entrant, AdaptiveDeco):
         return Extremes.of({rule.choice(link.bandwidth, link.latency)})
     if steps > MAX_FOLLOWED:
-        lengths = [experiment.bits(delta) for delta in experiment.deltas]
-        return Extremes.of(rule.extreme_choices(experiment.recording.scaled_to(link), lengths))
-    delays, deltas = experiment.delays_and_deltas(batches, int(steps))
+        lengths = [entrant.bits(delta) for delta in entrant.deltas]
+        return Extremes.of(rule.extreme_choices(entrant.recording.scaled_to(link), lengths))
+    delays, deltas = entrant.delays_and_deltas(batches, int(steps))
     return Extremes.of(set(zip(delays.ravel().tolist(), deltas.ravel().tolist(), strict=True)))
 
 
-def _band_at(experiment: StaticDeco, batches: int, extremes: Extremes) -> Band:
+def _band_at(entrant: StaticDeco, batches: int, extremes: Extremes) -> Band:
     """Prove the bound of the same step with these fixed settings."""
-    plain, plan = experiment.without_rule, experiment.plan
+    plain, plan = entrant.without_rule, entrant.plan
     axis = replace(plan.axes[0], fixed={**plan.axes[0].fixed, DELTA: extremes.delta})
     fixed = replace(
         plain,
@@ -98,4 +98,4 @@ def _band_at(experiment: StaticDeco, batches: int, extremes: Extremes) -> Band:
         plan=replace(plan, axes=(axis,), batches=(batches,), any_delays=extremes.delay_varies),
         cache=Kept() if extremes.delay_varies else plain.cache,  # its keys do not tell the two theorems apart
     )
-    return Band(fixed, {axis.links[0]: fixed.mildest}, title=experiment.entry.title)
+    return Band(fixed, {axis.links[0]: fixed.mildest}, title=entrant.entry.title)

@@ -3,7 +3,7 @@
 A map is a table of the seconds to the accuracy over one or two quantities, such as the delay and the compression ratio.
 To price a run is to turn its steps into seconds on some network (``Link``).
 
-A map has a layer of cells for each method on each problem.  Each cell is an experiment: the method with that cell's
+A map has a layer of cells for each method on each problem.  Each cell is an entrant: the method with that cell's
 hyper-parameters.  These are tuned as in any comparison, and then joined into one study with a point for each cell.  SGD
 gets a layer too, since all gains are taken over it, and so does each rival.  Their cells differ only in the network.
 
@@ -23,21 +23,21 @@ from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.map_text import tabulate_runs
 from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.result import Basis, Pending, Point, Study
-from verify_rates._compare.question.axes import Link
 from verify_rates._compare.question.entries import Entry, read_entry
 from verify_rates._compare.question.grid import Grid, as_axes, fix_at_cell, list_cells
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.rivals import list_rivals
-from verify_rates._compare.question.settings import BATCHES, Choice, Settings
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.experiment import SGD, Experiment
-from verify_rates._compare.work import cached_studies, compute_studies, make_experiment
+from verify_rates._compare.runs.entrant import SGD, Entrant
+from verify_rates._compare.work import cached_studies, compute_studies, make_entrant
+from verify_rates._pricing.axes import Link
+from verify_rates._pricing.settings import BATCHES, Choice, Settings
 from verify_rates._support.progress import is_wanted, shown
 from verify_rates._support.threads import one_thread
 from verify_rates._work.process_pool import tell
 from verify_rates.errors import Unsupported
 
-_Key = tuple[int, str]  # of an experiment: its task's id, and its method's label
+_Key = tuple[int, str]  # of an entrant: its task's id, and its method's label
 
 
 class _Layer(NamedTuple):
@@ -51,7 +51,7 @@ class _Layer(NamedTuple):
 class _TunedCell(NamedTuple):
     """One cell of a layer, as it was tuned on this link."""
 
-    experiment: Experiment
+    entrant: Entrant
     link: Link
     study: Study
 
@@ -90,8 +90,8 @@ class MapMaker:
         """Return whether proofs are still to come, and the runs can be shown before them without being made twice."""
         if not (is_wanted() and self.plan.worst_case) or self.plan.predict_only or self.tasks[0].is_training:
             return False
-        experiments = self._make_experiments(self.grid.links, self.plan)[0].values()
-        return all(experiment.cache.stamp for experiment in experiments) and not all(map(cached_studies, experiments))
+        entrants = self._make_entrants(self.grid.links, self.plan)[0].values()
+        return all(entrant.cache.stamp for entrant in entrants) and not all(map(cached_studies, entrants))
 
     @cached_property
     def _layers(self) -> list[_Layer]:
@@ -112,12 +112,12 @@ class MapMaker:
         result = Comparison("cell", numbers, self.network, studies[:first_sgd], fixed=grid.fixed, over=grid.over)
         return replace(result, baselines=studies[first_sgd:first_rival], rivals=studies[first_rival:])
 
-    def _make_experiments(self, links: Sequence[Link], plan: Plan) -> tuple[dict[_Key, Experiment], list[list[_Key]]]:
-        """Return the distinct experiments, and for each layer the keys of its cells.
+    def _make_entrants(self, links: Sequence[Link], plan: Plan) -> tuple[dict[_Key, Entrant], list[list[_Key]]]:
+        """Return the distinct entrants, and for each layer the keys of its cells.
 
-        Cells that differ only in their network, or in a quantity that the method lacks, share one experiment.
+        Cells that differ only in their network, or in a quantity that the method lacks, share one entrant.
         """
-        experiments: dict[_Key, Experiment] = {}
+        entrants: dict[_Key, Entrant] = {}
         keys_by_layer = []
         for task, entry, is_rival in self._layers:
             axes = as_axes([_link_of(entry, link) for link in links])
@@ -125,22 +125,20 @@ class MapMaker:
             variants = [entry if is_rival else fix_at_cell(entry, cell) for cell in list_cells(self.grid.over)]
             keys = [(id(task), variant.label) for variant in variants]
             for key, variant in zip(keys, variants, strict=True):
-                if key not in experiments:
-                    experiments[key] = make_experiment(variant, task, own_plan)
+                if key not in entrants:
+                    entrants[key] = make_entrant(variant, task, own_plan)
             keys_by_layer.append(keys)
-        return experiments, keys_by_layer
+        return entrants, keys_by_layer
 
     def _tune(self, grids: Sequence[Grid], plan: Plan) -> list[list[list[_TunedCell]]]:
         """Return the tuned cells, indexed by grid, layer and cell.  The grids differ in their fixed network alone."""
-        experiments, keys_by_layer = self._make_experiments([link for grid in grids for link in grid.links], plan)
-        studies = dict(
-            zip(experiments, compute_studies(list(experiments.values()), self.jobs, self.scheduler), strict=True)
-        )
+        entrants, keys_by_layer = self._make_entrants([link for grid in grids for link in grid.links], plan)
+        studies = dict(zip(entrants, compute_studies(list(entrants.values()), self.jobs, self.scheduler), strict=True))
 
         def look_up(key: _Key, link: Link) -> _TunedCell:
-            experiment = experiments[key]
-            link = _link_of(experiment.entry, link)
-            return _TunedCell(experiment, link, studies[key][experiment.plan.links.index(link)])
+            entrant = entrants[key]
+            link = _link_of(entrant.entry, link)
+            return _TunedCell(entrant, link, studies[key][entrant.plan.links.index(link)])
 
         return [[list(map(look_up, keys, grid.links)) for keys in keys_by_layer] for grid in grids]
 
@@ -156,7 +154,7 @@ class MapMaker:
         """
         for layer in layers:
             for cell in layer:
-                _require_equal_steps(cell.experiment)
+                _require_equal_steps(cell.entrant)
         others = self._tune([self._grid_on(network) for network in networks], replace(self.plan, worst_case=False))
 
         def move(network: Settings) -> Comparison:
@@ -183,7 +181,7 @@ def _advise_on_winner(
         return []
     winner = panel.strongest_rival(panel.best) if panel.loses_to_rival(panel.best) else panel.leader(panel.best)
     cell = next(cells[panel.best] for study, cells in zip(studies, layers, strict=True) if study is winner)
-    return advise(cell.experiment, cell.link, cell.study, names_problem=bool(other_problems))
+    return advise(cell.entrant, cell.link, cell.study, names_problem=bool(other_problems))
 
 
 def _link_of(entry: Entry, link: Link) -> Link:
@@ -236,17 +234,17 @@ def _join_remarks(studies: Sequence[Study], title: str) -> list[str]:
     return list(dict.fromkeys(remarks))
 
 
-def _require_equal_steps(experiment: Experiment) -> None:
+def _require_equal_steps(entrant: Entrant) -> None:
     """Refuse sliders unless all steps cost the same.  Only then do a run's seconds follow from those of one step."""
-    if experiment.entry.is_asynchronous:
+    if entrant.entry.is_asynchronous:
         reason = "the steps of an asynchronous method depend on the network"
-    elif experiment.messages and experiment.messages.is_counted:
+    elif entrant.messages and entrant.messages.is_counted:
         reason = "its messages vary in length"
-    elif experiment.costs.early_steps(experiment.mildest):
+    elif entrant.costs.early_steps(entrant.mildest):
         reason = "its warm-up sends other messages than its later steps"
     else:
         return
-    raise Unsupported(f"sliders for {experiment.entry.label}: {reason}; make the latency a quantity of the map instead")
+    raise Unsupported(f"sliders for {entrant.entry.label}: {reason}; make the latency a quantity of the map instead")
 
 
 def _fastest_on(link: Link, versions: Sequence[_TunedCell]) -> Point:
@@ -260,13 +258,13 @@ def _fastest_on(link: Link, versions: Sequence[_TunedCell]) -> Point:
 def _reprice(link: Link, tuned: _TunedCell) -> Point:
     """Return the cell's point on another link.  Its steps stay, so each time scales with the seconds of a step."""
     (point,) = tuned.study.points
-    costs = tuned.experiment.costs
+    costs = tuned.entrant.costs
 
     def slowdown(seconds: float, settings: Settings, batches: int) -> float:
         if not math.isfinite(seconds):
             return 1.0
         choice = Choice({**settings, BATCHES: batches})
-        return costs.seconds_per_step(_link_of(tuned.experiment.entry, link), choice) / costs.seconds_per_step(
+        return costs.seconds_per_step(_link_of(tuned.entrant.entry, link), choice) / costs.seconds_per_step(
             tuned.link, choice
         )
 

@@ -3,7 +3,7 @@
 The predictions are cached, so the tuning does not wait for them again.
 
 A prediction comes from the problem's quadratic model and needs no run, so the user sees an estimate while the tuning
-goes on.  An ``Experiment`` is one method on one problem, and gets a ``Study`` of seconds for each range of networks.
+goes on.  An ``Entrant`` is one method on one problem, and gets a ``Study`` of seconds for each range of networks.
 ``tell`` prints a line beside the progress bar.
 """
 
@@ -17,9 +17,9 @@ from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.short_answer import tabulate_seconds
 from verify_rates._compare.answer.text import wrap_item
-from verify_rates._compare.number_formats import format_number, format_range
 from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
+from verify_rates._pricing.number_formats import format_number, format_range
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted
 from verify_rates._work.process_pool import tell
@@ -29,15 +29,15 @@ with later():
 
 
 class Preview:
-    """Shows the predictions for these experiments.
+    """Shows the predictions for these entrants.
 
     ``waiting`` has those that the caller must compute, in their order.
     """
 
-    def __init__(self, experiments: Sequence[Experiment]) -> None:
-        is_long = len(experiments) > 1 or any(experiment.task.is_large for experiment in experiments)
+    def __init__(self, entrants: Sequence[Entrant]) -> None:
+        is_long = len(entrants) > 1 or any(entrant.task.is_large for entrant in entrants)
         shows_progress = is_wanted()
-        self.waiting = list(filter(_is_predicted_before_runs, experiments)) if shows_progress and is_long else []
+        self.waiting = list(filter(_is_predicted_before_runs, entrants)) if shows_progress and is_long else []
         self._large: dict[int, list[Study]] = {}  # the finished predictions on large problems
 
     def tell_first(self) -> None:
@@ -46,7 +46,7 @@ class Preview:
             _tell_line(StudyBuilder(self.waiting.pop(0)).predict_studies())
 
     def tell(self, index: int, studies: list[Study]) -> None:
-        """Show the prediction for one of the waiting experiments.
+        """Show the prediction for one of the waiting entrants.
 
         Those on large problems end with their whole table.
         """
@@ -54,7 +54,7 @@ class Preview:
         if not self.waiting[index].task.is_large:
             return
         self._large[index] = studies
-        if len(self._large) == sum(experiment.task.is_large for experiment in self.waiting):
+        if len(self._large) == sum(entrant.task.is_large for entrant in self.waiting):
             _tell_table(self.waiting[index], [self._large[finished] for finished in sorted(self._large)])
 
 
@@ -77,13 +77,13 @@ def summarise_in_a_line(studies: Sequence[Study]) -> str:
     return f"{name} is predicted to need {format_range(times, format_number)} s"
 
 
-def _is_predicted_before_runs(experiment: Experiment) -> bool:
-    """Return whether the experiment has a prediction that is worth showing while its runs are made."""
-    plan = experiment.plan
-    if plan.is_map:  # the experiments of a map are single rows or cells of its table
+def _is_predicted_before_runs(entrant: Entrant) -> bool:
+    """Return whether the entrant has a prediction that is worth showing while its runs are made."""
+    plan = entrant.plan
+    if plan.is_map:  # the entrants of a map are single rows or cells of its table
         return False
-    follows_deco = experiment.entry.control is not None  # a rule chooses its delay and its compression
-    return not (plan.predict_only or experiment.task.is_training or follows_deco) and plan.schedule == CONSTANT
+    follows_deco = entrant.entry.control is not None  # a rule chooses its delay and its compression
+    return not (plan.predict_only or entrant.task.is_training or follows_deco) and plan.schedule == CONSTANT
 
 
 def _tell_line(studies: Sequence[Study]) -> None:
@@ -91,7 +91,7 @@ def _tell_line(studies: Sequence[Study]) -> None:
         tell(line)
 
 
-def _tell_table(experiment: Experiment, results: Sequence[list[Study]]) -> None:
+def _tell_table(entrant: Entrant, results: Sequence[list[Study]]) -> None:
     """Show the table of all predictions, and how to stop before the runs."""
     results = sorted(results, key=lambda studies: studies[0].problem)
     reasons = [studies[0].why_no_prediction for studies in results]
@@ -99,7 +99,7 @@ def _tell_table(experiment: Experiment, results: Sequence[list[Study]]) -> None:
         return
     sweeps = [
         Comparison(axis.name, axis.values, "", list(studies), fixed=dict(axis.fixed))
-        for axis, studies in zip(experiment.plan.axes, zip(*results, strict=True), strict=True)
+        for axis, studies in zip(entrant.plan.axes, zip(*results, strict=True), strict=True)
     ]
     parts = [
         "the runs may take long, so the prediction comes first.",

@@ -4,7 +4,7 @@ It is open if distant times have overlapping intervals, or if a contender's inte
 run after another gets twice the seeds, the most uncertain first, until the place is decided.  If that is not enough,
 they get four times the seeds.  Nothing is tuned again, and the earlier seeds stay among them.
 
-An ``Experiment`` is one method on one problem.  It has a ``Study`` for each range of networks, with a ``Point`` for
+An ``Entrant`` is one method on one problem.  It has a ``Study`` for each range of networks, with a ``Point`` for
 each network.  There ``tuned`` is the measured seconds, and ``tuned_low`` and ``tuned_high`` are their 95 % interval.  A
 contender is a method that the runs do not show to be slower than the fastest.
 """
@@ -19,9 +19,9 @@ from typing import NamedTuple, cast
 from verify_rates._compare.answer.comparison import as_data, study_from_data
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.winners import fastest, is_undecided
-from verify_rates._compare.question.axes import Link
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.work import divide_cores, run_in_processes, studies_key
+from verify_rates._pricing.axes import Link
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing
 
@@ -33,56 +33,52 @@ WIDE = 2  # a time whose interval spans this factor is too uncertain to lead or 
 
 
 class _Slot(NamedTuple):
-    """One measured time: the index of its experiment, and its network."""
+    """One measured time: the index of its entrant, and its network."""
 
-    experiment: int
+    entrant: int
     link: Link
 
 
 class _Request(NamedTuple):
-    """The studies of an experiment, and the networks on which they get so many seeds."""
+    """The studies of an entrant, and the networks on which they get so many seeds."""
 
-    experiment: Experiment
+    entrant: Entrant
     studies: list[Study]
     links: list[Link]
     seeds: int
 
 
 def add_seeds_where_open(
-    experiments: Sequence[Experiment], first_results: Sequence[list[Study]], jobs: int, scheduler: str | None
+    entrants: Sequence[Entrant], first_results: Sequence[list[Study]], jobs: int, scheduler: str | None
 ) -> list[list[Study]]:
-    """Return the studies of each experiment, with narrower intervals where these may decide the first place."""
+    """Return the studies of each entrant, with narrower intervals where these may decide the first place."""
     results = list(first_results)
     for factor in SEED_FACTORS:
         done: set[_Slot] = set()
-        while slots := _find_open_slots(experiments, results, done):
+        while slots := _find_open_slots(entrants, results, done):
             doing("more seeds, since a first place is open")
             done.update(slots)
             requests = {}
-            for index in sorted({slot.experiment for slot in slots}):
-                links = [slot.link for slot in slots if slot.experiment == index]
-                requests[index] = _Request(
-                    experiments[index], results[index], links, factor * experiments[index].plan.seeds
-                )
+            for index in sorted({slot.entrant for slot in slots}):
+                links = [slot.link for slot in slots if slot.entrant == index]
+                requests[index] = _Request(entrants[index], results[index], links, factor * entrants[index].plan.seeds)
             for index, studies in zip(requests, _serve_requests(list(requests.values()), jobs, scheduler), strict=True):
                 results[index] = studies
     return results
 
 
-def _find_open_slots(
-    experiments: Sequence[Experiment], results: Sequence[list[Study]], done: set[_Slot]
-) -> list[_Slot]:
+def _find_open_slots(entrants: Sequence[Entrant], results: Sequence[list[Study]], done: set[_Slot]) -> list[_Slot]:
     """Return the times that get more seeds next.
 
     One run may be the best on several networks, and for several methods.
     """
     slots = []
-    for task in {id(experiment.task): experiment.task for experiment in experiments}.values():
+    for task in {id(entrant.task): entrant.task for entrant in entrants}.values():
         points = {
             _Slot(index, link): point
-            for index, experiment in enumerate(experiments)
-            if experiment.task is task
-            for axis, study in zip(experiment.plan.axes, results[index], strict=True)
+            for index, entrant in enumerate(entrants)
+            if entrant.task is task
+            for axis, study in zip(entrant.plan.axes, results[index], strict=True)
             for link, point in zip(axis.links, study.points, strict=True)
         }
         # The same run gets its seeds in all its slots at once.
@@ -118,29 +114,27 @@ def _serve_requests(requests: Sequence[_Request], jobs: int, scheduler: str | No
     data = [_find_cached(request) for request in requests]
     missing = [index for index, cached in enumerate(data) if not cached]
     processes = min(jobs, len(missing))
-    experiments = divide_cores([requests[index].experiment for index in missing], jobs, processes, scheduler)
-    to_run = [
-        requests[index]._replace(experiment=experiment) for index, experiment in zip(missing, experiments, strict=True)
-    ]
-    for position, studies in run_in_processes(_measure_again, to_run, experiments, processes, scheduler):
+    entrants = divide_cores([requests[index].entrant for index in missing], jobs, processes, scheduler)
+    to_run = [requests[index]._replace(entrant=entrant) for index, entrant in zip(missing, entrants, strict=True)]
+    for position, studies in run_in_processes(_measure_again, to_run, entrants, processes, scheduler):
         data[missing[position]] = as_data(studies)
         if key := _cache_key(to_run[position]):
-            to_run[position].experiment.cache.keep(key, data[missing[position]])
+            to_run[position].entrant.cache.keep(key, data[missing[position]])
     return [list(map(study_from_data, cast(list[dict[str, object]], studies))) for studies in data]
 
 
 def _measure_again(request: _Request) -> list[Study]:
-    plan = request.experiment.plan
-    builder = StudyBuilder(replace(request.experiment, plan=replace(plan, seeds=request.seeds)))
+    plan = request.entrant.plan
+    builder = StudyBuilder(replace(request.entrant, plan=replace(plan, seeds=request.seeds)))
     pairs = zip(request.studies, plan.axes, strict=True)
     return [builder.remeasure(study, axis.links, request.links) for study, axis in pairs]
 
 
 def _find_cached(request: _Request) -> object | None:
     key = _cache_key(request)
-    return key and request.experiment.cache.find(key)
+    return key and request.entrant.cache.find(key)
 
 
 def _cache_key(request: _Request) -> list[object] | None:
-    key = studies_key(request.experiment)
+    key = studies_key(request.entrant)
     return key and [*key, "more seeds", request.seeds, as_data(request.studies), repr(request.links)]

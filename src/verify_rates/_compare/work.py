@@ -1,10 +1,10 @@
-"""Compute the results of all experiments on several cores, and cache them.
+"""Compute the results of all entrants on several cores, and cache them.
 
-``make_experiment`` gives an experiment its cache, whose stamp identifies the method's code.  ``compute_studies`` takes
+``make_entrant`` gives an entrant its cache, whose stamp identifies the method's code.  ``compute_studies`` takes
 finished studies from there, and computes the others in processes.  Compilation, predictions and proofs may go ahead as
 jobs of their own, which fill the cache.  ``warn_of_long_training`` warns of a long tuning before it begins.
 
-An ``Experiment`` is one method (``Entry``) on one problem (``Task``), with the options of the comparison (``Plan``).
+An ``Entrant`` is one method (``Entry``) on one problem (``Task``), with the options of the comparison (``Plan``).
 Its result is a ``Study`` of seconds for each range of networks.  A training is a race to a loss: the one that the first
 method reaches within a budget of steps.
 """
@@ -32,7 +32,7 @@ from verify_rates._compare.preview import Preview, summarise_in_a_line
 from verify_rates._compare.question.entries import Entry
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted, shown
 from verify_rates._work.fingerprints import names_in, stamp_of
@@ -66,12 +66,12 @@ class _JobResult(NamedTuple):
 _Job = Callable[[], _JobResult | None]
 
 
-def make_experiment(entry: Entry, task: Task, plan: Plan) -> Experiment:
+def make_entrant(entry: Entry, task: Task, plan: Plan) -> Entrant:
     """Return the method on the task, with a cache for its finished work."""
     if hidden := _uncacheable_parts(entry, task, plan):
         tell(f"the runs of {entry.label} are not kept, since a change of its {hidden[0]} could not be seen")
-    experiment = Experiment.of(entry, task, plan, _open_cache(entry, task, plan))
-    return replace(experiment, sgd_cache=_open_cache(experiment.sgd.entry, task, plan))
+    entrant = Entrant.of(entry, task, plan, _open_cache(entry, task, plan))
+    return replace(entrant, sgd_cache=_open_cache(entrant.sgd.entry, task, plan))
 
 
 def _open_cache(entry: Entry, task: Task, plan: Plan) -> Kept:
@@ -96,49 +96,49 @@ def _compressor_and_graph(entry: Entry, plan: Plan) -> dict[str, object]:
     }
 
 
-def compute_studies(experiments: Sequence[Experiment], jobs: int, scheduler: str | None) -> list[list[Study]]:
-    """Return for each experiment one study for each axis, from the cache or from new work."""
-    done = {index: studies for index, experiment in enumerate(experiments) if (studies := cached_studies(experiment))}
-    missing = [index for index in range(len(experiments)) if index not in done]
-    missing.sort(key=lambda index: _priority(experiments[index]))
+def compute_studies(entrants: Sequence[Entrant], jobs: int, scheduler: str | None) -> list[list[Study]]:
+    """Return for each entrant one study for each axis, from the cache or from new work."""
+    done = {index: studies for index, entrant in enumerate(entrants) if (studies := cached_studies(entrant))}
+    missing = [index for index in range(len(entrants)) if index not in done]
+    missing.sort(key=lambda index: _priority(entrants[index]))
 
     began = time.monotonic()
     has_told_of_numpy = False
-    for position, (studies, why_uncompiled) in _run_jobs([experiments[index] for index in missing], jobs, scheduler):
-        experiment = experiments[missing[position]]
+    for position, (studies, why_uncompiled) in _run_jobs([entrants[index] for index in missing], jobs, scheduler):
+        entrant = entrants[missing[position]]
         done[missing[position]] = studies
-        if key := studies_key(experiment):
-            experiment.cache.keep(key, as_data(studies))
+        if key := studies_key(entrant):
+            entrant.cache.keep(key, as_data(studies))
         if why_uncompiled and not has_told_of_numpy:
-            tell(f"{experiment.entry.label} runs on NumPy, which is slower than Numba. Not supported: {why_uncompiled}")
+            tell(f"{entrant.entry.label} runs on NumPy, which is slower than Numba. Not supported: {why_uncompiled}")
             has_told_of_numpy = True
-        if len(done) < len(experiments) and time.monotonic() - began > REPORT_AFTER and not experiment.plan.is_map:
+        if len(done) < len(entrants) and time.monotonic() - began > REPORT_AFTER and not entrant.plan.is_map:
             _report(studies)
-    return [done[index] for index in range(len(experiments))]
+    return [done[index] for index in range(len(entrants))]
 
 
-def _run_jobs(experiments: Sequence[Experiment], jobs: int, scheduler: str | None) -> Iterator[tuple[int, _JobResult]]:
-    """Yield the index of each experiment with its studies, as they finish."""
-    ahead = [] if scheduler else proof_jobs(experiments, spare_cores=jobs - len(experiments))
-    processes = min(jobs, len(ahead) + len(experiments))
+def _run_jobs(entrants: Sequence[Entrant], jobs: int, scheduler: str | None) -> Iterator[tuple[int, _JobResult]]:
+    """Yield the index of each entrant with its studies, as they finish."""
+    ahead = [] if scheduler else proof_jobs(entrants, spare_cores=jobs - len(entrants))
+    processes = min(jobs, len(ahead) + len(entrants))
     if processes > 1 and not scheduler:
-        ahead = [*compilation_jobs(experiments[0]), *ahead]
+        ahead = [*compilation_jobs(entrants[0]), *ahead]
 
-    experiments = divide_cores(experiments, jobs, processes, scheduler)
+    entrants = divide_cores(entrants, jobs, processes, scheduler)
     # The progress bar estimates the time that is left from these.
-    logs = [Log(_estimate_work(experiment), _count_stages(experiment)) for experiment in experiments]
-    studies: list[_Job] = [partial(_study, experiment, log) for experiment, log in zip(experiments, logs, strict=True)]
+    logs = [Log(_estimate_work(entrant), _count_stages(entrant)) for entrant in entrants]
+    studies: list[_Job] = [partial(_study, entrant, log) for entrant, log in zip(entrants, logs, strict=True)]
     with shown("compare"):
-        preview = Preview(sorted(experiments, key=_estimate_work))
+        preview = Preview(sorted(entrants, key=_estimate_work))
         if not scheduler:
             preview.tell_first()
 
         # The simulator compiles first, beside the predictions.  Then come the other jobs that fill the cache.
         compiled_first = ahead[:1] if processes > 1 else []
-        predictions: list[_Job] = [partial(_predict, experiment) for experiment in preview.waiting]
+        predictions: list[_Job] = [partial(_predict, entrant) for entrant in preview.waiting]
         queue: list[_Job] = [*compiled_first, *predictions, *ahead[len(compiled_first) :], *studies]
         with followed(logs) if len(queue) > 1 else nullcontext():
-            for position, result in run_in_processes(_run_job, queue, experiments, processes, scheduler):
+            for position, result in run_in_processes(_run_job, queue, entrants, processes, scheduler):
                 if queue[position] in predictions:
                     preview.tell(predictions.index(queue[position]), result.studies)
                 elif queue[position] in studies:
@@ -147,36 +147,32 @@ def _run_jobs(experiments: Sequence[Experiment], jobs: int, scheduler: str | Non
                     yield index, result
 
 
-def divide_cores(
-    experiments: Sequence[Experiment], jobs: int, processes: int, scheduler: str | None
-) -> list[Experiment]:
-    """Give each experiment its part of the cores, for the seeds of its runs."""
+def divide_cores(entrants: Sequence[Entrant], jobs: int, processes: int, scheduler: str | None) -> list[Entrant]:
+    """Give each entrant its part of the cores, for the seeds of its runs."""
 
-    def cores(experiment: Experiment) -> int:
-        would_nest_processes = processes > 1 and _is_torch_model(experiment)
-        return 1 if scheduler or would_nest_processes else max(1, jobs // len(experiments))
+    def cores(entrant: Entrant) -> int:
+        would_nest_processes = processes > 1 and _is_torch_model(entrant)
+        return 1 if scheduler or would_nest_processes else max(1, jobs // len(entrants))
 
-    return [replace(experiment, plan=replace(experiment.plan, cores=cores(experiment))) for experiment in experiments]
+    return [replace(entrant, plan=replace(entrant.plan, cores=cores(entrant))) for entrant in entrants]
 
 
 def run_in_processes(
     work: Callable[[Item], Answer],
     items: Sequence[Item],
-    experiments: Sequence[Experiment],
+    entrants: Sequence[Entrant],
     processes: int,
     scheduler: str | None,
 ) -> Iterator[tuple[int, Answer]]:
-    """Yield the index of each item with its answer.  The processes see the files that the experiments name."""
+    """Yield the index of each item with its answer.  The processes see the files that the entrants name."""
     names = {
-        name
-        for experiment in experiments
-        for name in names_in(*_compressor_and_graph(experiment.entry, experiment.plan).values())
+        name for entrant in entrants for name in names_in(*_compressor_and_graph(entrant.entry, entrant.plan).values())
     }
     return shared_out(work, items, processes, scheduler, sorted(filter(os.path.isfile, names)), names)
 
 
-def _predict(experiment: Experiment) -> _JobResult:
-    return _JobResult(StudyBuilder(experiment).predict_studies(), "")
+def _predict(entrant: Entrant) -> _JobResult:
+    return _JobResult(StudyBuilder(entrant).predict_studies(), "")
 
 
 def _run_job(job: _Job) -> _JobResult:
@@ -184,12 +180,12 @@ def _run_job(job: _Job) -> _JobResult:
     return job() or _JobResult([], "")
 
 
-def warn_of_long_training(experiments: Sequence[Experiment], jobs: int) -> None:
+def warn_of_long_training(entrants: Sequence[Entrant], jobs: int) -> None:
     """Say about how long the tuning of a training will take, from the time of a few gradients."""
     if not is_wanted():  # progress is not shown
         return
-    seconds = [_estimate_tuning_seconds(experiment) for experiment in experiments]
-    total = max(*seconds, sum(seconds) / jobs)  # one experiment stays in one process
+    seconds = [_estimate_tuning_seconds(entrant) for entrant in entrants]
+    total = max(*seconds, sum(seconds) / jobs)  # one entrant stays in one process
     if total > WORTH_A_WARNING:
         low, high = (max(1, round(total * factor / 60)) for factor in (1 / 2, 2))
         tell(
@@ -197,16 +193,16 @@ def warn_of_long_training(experiments: Sequence[Experiment], jobs: int) -> None:
         )
 
 
-def _estimate_tuning_seconds(experiment: Experiment) -> float:
+def _estimate_tuning_seconds(entrant: Entrant) -> float:
     """Estimate the time as (seconds of a step) * (steps for one choice) * (choices that are tried)."""
-    problem, plan = experiment.task.problem, experiment.plan
+    problem, plan = entrant.task.problem, entrant.plan
     generators = np.random.default_rng(0).spawn(problem.n)
 
     def time_gradients(batches: int) -> float:
-        grads = partial(experiment.task.problem_at(batches).grads, experiment.task.start, generators)
+        grads = partial(entrant.task.problem_at(batches).grads, entrant.task.start, generators)
         return min(timeit.repeat(grads, number=1, repeat=3))
 
-    tuned = sum(setting.is_tuned for setting in experiment.search_space(plan.links[0]).settings)
+    tuned = sum(setting.is_tuned for setting in entrant.search_space(plan.links[0]).settings)
     choices = 1 + CHOICES_PER_SETTING * tuned**2 * math.sqrt(len(plan.links))
     timed_batches = [batches for batches in plan.batches if batches <= MAX_TIMED] or [MAX_TIMED]
     step_seconds = statistics.harmonic_mean(map(time_gradients, timed_batches))
@@ -214,34 +210,34 @@ def _estimate_tuning_seconds(experiment: Experiment) -> float:
     return step_seconds * (plan.budget or 0) * BUDGETS_PER_CHOICE * choices
 
 
-def _study(experiment: Experiment, log: Log) -> _JobResult:
-    studies = StudyBuilder(experiment, log.begin).results()
-    if _is_torch_model(experiment) or not experiment.runner.uncompiled:
+def _study(entrant: Entrant, log: Log) -> _JobResult:
+    studies = StudyBuilder(entrant, log.begin).results()
+    if _is_torch_model(entrant) or not entrant.runner.uncompiled:
         return _JobResult(studies, "")
-    return _JobResult(studies, ADVICE_OF_NUMPY.sub("", experiment.runner.uncompiled[0]).rstrip("."))
+    return _JobResult(studies, ADVICE_OF_NUMPY.sub("", entrant.runner.uncompiled[0]).rstrip("."))
 
 
-def _is_torch_model(experiment: Experiment) -> bool:
+def _is_torch_model(entrant: Entrant) -> bool:
     """Return whether the problem is a PyTorch model.  That is never compiled, and its seeds run in processes."""
-    return getattr(experiment.task.problem, "runs_on_arrays", False)
+    return getattr(entrant.task.problem, "runs_on_arrays", False)
 
 
-def _count_stages(experiment: Experiment) -> int:
+def _count_stages(entrant: Entrant) -> int:
     """Count the stages of the progress bar: the prediction, each network, and perhaps the worst case and verdict."""
-    plan = experiment.plan
-    has_bound = plan.worst_case and not experiment.task.is_training
+    plan = entrant.plan
+    has_bound = plan.worst_case and not entrant.task.is_training
     return 1 + len(set(plan.links)) + (2 if has_bound else 0)
 
 
-def _estimate_work(experiment: Experiment) -> float:
+def _estimate_work(entrant: Entrant) -> float:
     """Estimate the work relative to SGD's.  Each tuned setting about doubles it."""
-    is_sparse = bool(experiment.messages and experiment.messages.is_tuned)
-    return 2.0 ** (is_sparse + sum(setting.is_tuned for setting in experiment.entry.settings))
+    is_sparse = bool(entrant.messages and entrant.messages.is_tuned)
+    return 2.0 ** (is_sparse + sum(setting.is_tuned for setting in entrant.entry.settings))
 
 
-def _priority(experiment: Experiment) -> float:
+def _priority(entrant: Entrant) -> float:
     """Return the key that sorts the jobs.  SGD comes first, since others share its runs, and then the longest work."""
-    return -math.inf if experiment.is_sgd else -_estimate_work(experiment)
+    return -math.inf if entrant.is_sgd else -_estimate_work(entrant)
 
 
 def _report(studies: Sequence[Study]) -> None:
@@ -249,21 +245,21 @@ def _report(studies: Sequence[Study]) -> None:
         tell(line)
 
 
-def studies_key(experiment: Experiment) -> list[object] | None:
+def studies_key(entrant: Entrant) -> list[object] | None:
     """Return the cache key of the studies; None if a text cannot show the whole input.
 
     That is so with a claim, and with a bandwidth that carries a table of measured transfers (``BentBandwidth``).
     """
-    entry, task, plan = experiment.entry, experiment.task, experiment.plan
+    entry, task, plan = entrant.entry, entrant.task, entrant.plan
     is_plain = all(type(value) in (str, int, float, type(None)) for value in plan.network.values())
     if entry.claims or not is_plain or any(isinstance(link.bandwidth, BentBandwidth) for link in plan.links):
         return None
     entry_parts = [entry.title, entry.fixed, entry.derived, dict(entry.lists)]
     task_parts = [task.name, task.in_words, task.target, task.loss]
-    return experiment.runner.cache_key("study", task, entry_parts, task_parts, repr(replace(plan, cores=1)))
+    return entrant.runner.cache_key("study", task, entry_parts, task_parts, repr(replace(plan, cores=1)))
 
 
-def cached_studies(experiment: Experiment) -> list[Study]:
-    key = studies_key(experiment)
-    cached = experiment.cache.find(key) if key else None
+def cached_studies(entrant: Entrant) -> list[Study]:
+    key = studies_key(entrant)
+    cached = entrant.cache.find(key) if key else None
     return [study_from_data(data) for data in cast(list[dict[str, object]], cached or [])]

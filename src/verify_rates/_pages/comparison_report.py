@@ -21,9 +21,9 @@ from verify_rates._compare.answer.races import Race, make_races
 from verify_rates._compare.answer.result import CLOSE, Point, Study
 from verify_rates._compare.answer.tuned_values import tuned_values
 from verify_rates._compare.answer.winners import count_good_predictions, distinct_runs, summarise
-from verify_rates._compare.number_formats import format_quantity, format_range
 from verify_rates._pages.markup import embedded, filled
 from verify_rates._plots.compare import has_bands
+from verify_rates._pricing.number_formats import format_quantity, format_range
 from verify_rates._support.lists import join_with_and
 from verify_rates.checks.reports._store import versions
 

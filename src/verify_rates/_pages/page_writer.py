@@ -26,7 +26,7 @@ from verify_rates._support.plain_data import Plain
 from verify_rates.checks.reports._store import Store, key
 from verify_rates.checks.reports.result import Result
 from verify_rates.errors import UsageError, nearest
-from verify_rates.theory._experiment import Experiment
+from verify_rates.theory._experiment import PaperExperiment
 from verify_rates.theory.claims import claims, collect
 
 with later():
@@ -54,7 +54,7 @@ class Page:
     text: str
     data: dict[str, Any] | None = None
     comparison: Comparison | None = None
-    experiment: Experiment | None = None
+    experiment: PaperExperiment | None = None
 
 
 @dataclass(frozen=True)

@@ -18,7 +18,6 @@ from verify_rates._compare.answer.figure_warnings import list_figure_warnings
 from verify_rates._compare.answer.headline import Finish
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Point
-from verify_rates._compare.number_formats import format_number, format_quantity
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.canvas import new_figure
@@ -29,6 +28,7 @@ from verify_rates._plots.compare_seconds import (
     tuned_and_modelled,
     warn_below,
 )
+from verify_rates._pricing.number_formats import format_number, format_quantity
 from verify_rates._support.plain_data import no_formula
 
 MOST_NETWORKS = 3  # they stand side by side

@@ -16,11 +16,11 @@ from verify_rates._compare.answer.figure_warnings import list_figure_warnings
 from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import Study, Trace
 from verify_rates._compare.answer.text import group_by_problem
-from verify_rates._compare.number_formats import format_quantity, format_settings
-from verify_rates._compare.question.axes import READERS
 from verify_rates._plots import figures as house
 from verify_rates._plots.canvas import new_figure
 from verify_rates._plots.compare_seconds import LETTERS_AN_INCH, title_of
+from verify_rates._pricing.axes import READERS
+from verify_rates._pricing.number_formats import format_quantity, format_settings
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import Unsupported, UsageError, found

@@ -14,11 +14,11 @@ from matplotlib.ticker import FuncFormatter, NullLocator
 
 from verify_rates._compare.answer.result import Basis, Exponent, Study
 from verify_rates._compare.answer.text import bound_class, group_by_problem
-from verify_rates._compare.number_formats import format_number, format_quantity
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.canvas import new_figure
 from verify_rates._plots.compare_seconds import COLOURS, name_of
+from verify_rates._pricing.number_formats import format_number, format_quantity
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import Unsupported
 

@@ -24,10 +24,10 @@ from verify_rates._compare.answer.result import CLOSE, Basis, Study
 from verify_rates._compare.answer.short_answer import name_defaults
 from verify_rates._compare.answer.tables import describe_fixed
 from verify_rates._compare.answer.text import group_by_problem, problem_class, source_of_steps, upper_edge
-from verify_rates._compare.number_formats import YEAR, format_duration, format_number, format_quantity
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.canvas import new_figure
+from verify_rates._pricing.number_formats import YEAR, format_duration, format_number, format_quantity
 from verify_rates._support.folders import without_folders
 from verify_rates._support.plain_data import no_formula
 

@@ -13,19 +13,20 @@ import numpy as np
 
 from verify_rates._arguments.values import PROBLEM, number
 from verify_rates._compare.question import entries
-from verify_rates._compare.question.axes import Axis
 from verify_rates._compare.question.error_measures import MEASURES
-from verify_rates._compare.question.messages import Messages
 from verify_rates._compare.question.plan import Plan, read_batch_counts
-from verify_rates._compare.question.settings import BATCHES, DELTA, Choice, batches_of, hyper_parameters
 from verify_rates._compare.question.task import Task, is_strongly_convex
-from verify_rates._compare.question.values import as_numbers
-from verify_rates._compare.runs.experiment import Experiment, format_model_size
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.remarks import describe_runs
 from verify_rates._compare.runs.runner import FRESH_SEED_OFFSET, OVERSHOOT, Run
 from verify_rates._compare.runs.tuner import Tuner
-from verify_rates._compare.work import make_experiment
+from verify_rates._compare.work import make_entrant
 from verify_rates._plots.data import Frame
+from verify_rates._pricing.axes import Axis
+from verify_rates._pricing.messages import Messages
+from verify_rates._pricing.settings import BATCHES, DELTA, Choice, batches_of, hyper_parameters
+from verify_rates._pricing.values import as_numbers
+from verify_rates._pricing.workload import format_model_size
 from verify_rates._runs import problem_facts
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem
@@ -291,17 +292,17 @@ def _renamed(method: Method, names: Mapping[str, str]) -> Method:
     )
 
 
-def _subject(entry: Entry, task: Task, plan: Plan) -> Experiment:
+def _subject(entry: Entry, task: Task, plan: Plan) -> Entrant:
     network = {**plan.network, "collective": entry.get("collective")}
     runs = {**plan.runs, "topology": entry.get("topology", "ring")}
     if "gamma" not in entry:  # a given step size belongs to the given batch
         task = task.with_full_pass(plan.batches)
-    subject = make_experiment(_checked(entry), task, replace(plan, network=network, runs=runs))
+    subject = make_entrant(_checked(entry), task, replace(plan, network=network, runs=runs))
     _first_step(entry, subject, [1.0], subject.mildest)
     return subject
 
 
-def _first_step(entry: Entry, subject: Experiment, grid: Sequence[float], choice: Choice) -> float:
+def _first_step(entry: Entry, subject: Entrant, grid: Sequence[float], choice: Choice) -> float:
     """The given step size, whose text may use the problem's constants; or else the middle of the grid."""
     problem = subject.task.problem
     if "gamma" not in entry:
@@ -323,7 +324,7 @@ def _unit(problem: Oracle) -> float:
 # --- the runs ---------------------------------------------------------------------------------------------------------
 
 
-def _tuned(entry: Entry, subject: Experiment, grid: Sequence[float]) -> _Tuned:
+def _tuned(entry: Entry, subject: Entrant, grid: Sequence[float]) -> _Tuned:
     first = partial(_first_step, entry, subject, grid) if len(grid) or "gamma" in entry else None
     measured = Tuner(subject, first=first, is_final="gamma" in entry)
     lattice = subject.search_space(subject.plan.links[0])
@@ -341,7 +342,7 @@ class _Tuned:
     """A method with all of its parameters chosen.  ``tuned`` has those that a search chose, by their letters."""
 
     entry: Entry
-    subject: Experiment
+    subject: Entrant
     choice: Choice
     tuned: Mapping[str, float]
     gamma: float

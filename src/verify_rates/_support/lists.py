@@ -1,4 +1,4 @@
-"""Lists in sentences."""
+"""Lists and counts in sentences."""
 
 from collections.abc import Iterable
 
@@ -11,3 +11,12 @@ def join_with_and(items: Iterable[object]) -> str:
     """
     texts = [str(item) for item in items]
     return " and ".join(filter(None, [", ".join(texts[:-1]), *texts[-1:]]))
+
+
+def counted(number: int, noun: str) -> str:
+    """A number with its noun.
+
+    >>> counted(1, "claim"), counted(2, "claim")
+    ('1 claim', '2 claims')
+    """
+    return f"1 {noun}" if number == 1 else f"{number} {noun}s"

@@ -106,7 +106,7 @@ def _assumptions(result: object, *arguments: object) -> _Table:
 
 def _times(result: object, *arguments: object) -> dict[str, float | None]:
     """The steps and seconds to a target."""
-    count: Callable[..., dict[str, float | None]] = _viewer("_compare", "_TIMES", result)
+    count: Callable[..., dict[str, float | None]] = _viewer("_guarantees", "_TIMES", result)
     return count(result, *arguments)
 
 

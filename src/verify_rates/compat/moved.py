@@ -134,6 +134,7 @@ _SORTED_INTO = {
         "rates=rate_certificates"
     ),
 }
+_PRICES = "number_formats question.axes question.bandwidth_trace question.settings"  # pickles may name them
 # Old module -> the same file under its next name.  All its names give one module, and the tables may use any of them.
 RENAMED = {
     **{
@@ -146,6 +147,7 @@ RENAMED = {
     **{f"theory.worst_case.{name}": f"theory.symbolic.{name}" for name in _SYMBOLIC},
     **{f"proofs_check.{name}": f"proofs_check.scripts.{name}" for name in _SCRIPTS},
     **{f"theory.lyapunov.rounds.{name}": f"theory.symbolic._scripts.{name}" for name in ("script", "random_round")},
+    **{f"_compare.{name}": f"_pricing.{name.rpartition('.')[2]}" for name in _PRICES.split()},
     "theory.worst_case.cones": "theory.sdp.cones",
     "theory.worst_case.backends": "theory.sdp.backends",
     "theory.worst_case.bounds": "theory.sdp.verify",

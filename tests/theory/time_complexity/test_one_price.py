@@ -11,14 +11,14 @@ from click.testing import CliRunner
 from matplotlib.figure import Figure
 
 import verify_rates as vr
-from verify_rates._compare.question.axes import make_axes
 from verify_rates._compare.question.entries import read_entry
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.problems import read_tasks
-from verify_rates._compare.question.settings import hyper_parameters
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._plots.data import accuracy_arguments, data_time_to_accuracy
 from verify_rates._plots.history import positions
+from verify_rates._pricing.axes import make_axes
+from verify_rates._pricing.settings import hyper_parameters
 from verify_rates.cli import main
 from verify_rates.solvers.method import methods
 
@@ -48,23 +48,21 @@ def test_a_comparison_a_plot_and_a_time_line_agree_on_a_random_network(name, col
     model = {"compute": compute, "size": 4 * ENTRIES, "collective": collective}
     (task,) = read_tasks(PROBLEM, None, None, None, [], False, None)
     plan = Plan(make_axes(*link.values(), 1 / 16), model, {"topology": "ring"})
-    experiment = Experiment.of(read_entry(name), task, plan)
+    entrant = Entrant.of(read_entry(name), task, plan)
     try:
-        choice = experiment.mildest | ({"tau": 2} if name in ("dd_ef_sgd", "co2") else {})
+        choice = entrant.mildest | ({"tau": 2} if name in ("dd_ef_sgd", "co2") else {})
     except vr.Unsupported as refusal:
-        reason = "talk to one server" if "stale" in experiment.entry.operations else "its route is not known"
+        reason = "talk to one server" if "stale" in entrant.entry.operations else "its route is not known"
         assert collective and reason in str(refusal)
         return
-    hyper, graph = hyper_parameters(experiment.complete(choice)), plan.worker_options(experiment.entry)
-    small, large = (experiment.messages and experiment.messages.at(d, choice.get("delta", 1)) for d in (16, ENTRIES))
-    timed = vr.expected_time if "chance" in experiment.entry.operations else vr.timeline
+    hyper, graph = hyper_parameters(entrant.complete(choice)), plan.worker_options(entrant.entry)
+    small, large = (entrant.messages and entrant.messages.at(d, choice.get("delta", 1)) for d in (16, ENTRIES))
+    timed = vr.expected_time if "chance" in entrant.entry.operations else vr.timeline
     line = timed(name, hyper, n=4, compressor=large, **model, **link, **graph)
 
-    assert experiment.costs.seconds_per_step(plan.links[0], choice) == pytest.approx(line.seconds_per_step)
+    assert entrant.costs.seconds_per_step(plan.links[0], choice) == pytest.approx(line.seconds_per_step)
     run = vr.simulate(name, PROBLEM, {**hyper, "gamma": 1e-3}, steps=3, compressor=small, engine="numpy", **graph)
-    assert positions(run, "seconds", model | link)[-1] == pytest.approx(
-        experiment.costs.seconds(plan.links[0], choice, 3)
-    )
+    assert positions(run, "seconds", model | link)[-1] == pytest.approx(entrant.costs.seconds(plan.links[0], choice, 3))
 
 
 @pytest.mark.slow

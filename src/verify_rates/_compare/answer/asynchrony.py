@@ -13,7 +13,7 @@ import math
 from collections.abc import Iterator, Sequence
 
 from verify_rates._compare.answer.result import Arrived, Study
-from verify_rates._compare.number_formats import format_number, format_range, format_two_digits
+from verify_rates._pricing.number_formats import format_number, format_range, format_two_digits
 from verify_rates._support.lists import join_with_and
 
 

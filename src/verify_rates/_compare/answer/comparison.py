@@ -41,9 +41,9 @@ from verify_rates._compare.answer.result import (
 )
 from verify_rates._compare.answer.short_answer import short_answer
 from verify_rates._compare.answer.winners import summarise
-from verify_rates._compare.question.axes import Range
 from verify_rates._compare.question.grid import list_cells
-from verify_rates._compare.question.settings import Settings
+from verify_rates._pricing.axes import Range
+from verify_rates._pricing.settings import Settings
 from verify_rates._support import views
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from verify_rates._compare.answer.result import Study
-from verify_rates._compare.number_formats import JUMPED, MEAN_MODEL, TOO_FEW_STEPS
+from verify_rates._pricing.number_formats import JUMPED, MEAN_MODEL, TOO_FEW_STEPS
 from verify_rates._support.lists import join_with_and
 
 WARNING = "Warning: "  # opens a sentence on a task or a study that belongs in the short answer

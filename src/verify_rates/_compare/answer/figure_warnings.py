@@ -8,7 +8,7 @@ from verify_rates._compare.answer.doubts import list_warnings, warn_of_mean_mode
 from verify_rates._compare.answer.races import Race
 from verify_rates._compare.answer.tuned_values import name_as_tuned
 from verify_rates._compare.answer.winners import fastest
-from verify_rates._compare.number_formats import UNCOMPRESSED
+from verify_rates._pricing.number_formats import UNCOMPRESSED
 from verify_rates._support.folders import without_folders
 
 

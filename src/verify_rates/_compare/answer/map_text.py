@@ -28,8 +28,8 @@ from verify_rates._compare.answer.short_answer import heading_of, name_defaults,
 from verify_rates._compare.answer.tables import align_columns, describe_choice
 from verify_rates._compare.answer.tuned_values import describe_settings, tuned_values
 from verify_rates._compare.answer.winners import fastest, is_undecided
-from verify_rates._compare.number_formats import format_number, format_range, format_ratio
 from verify_rates._compare.question.grid import NETWORK, Cell
+from verify_rates._pricing.number_formats import format_number, format_range, format_ratio
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import COLUMNS, paragraphs, wrapped
 

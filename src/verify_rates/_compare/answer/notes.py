@@ -21,7 +21,7 @@ from verify_rates._compare.answer.text import (
     source_of_steps,
     wrap_item,
 )
-from verify_rates._compare.number_formats import format_number, format_percent
+from verify_rates._pricing.number_formats import format_number, format_percent
 from verify_rates._support.lists import join_with_and
 
 

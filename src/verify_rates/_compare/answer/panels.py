@@ -19,8 +19,8 @@ from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
 from verify_rates._compare.answer.winners import fastest, tied
-from verify_rates._compare.number_formats import format_number, format_quantity
 from verify_rates._compare.question.grid import NETWORK, Cell, list_cells
+from verify_rates._pricing.number_formats import format_number, format_quantity
 
 
 class Map(Sweep, Protocol):

@@ -17,7 +17,7 @@ from collections.abc import Iterator, Sequence
 
 from verify_rates._compare.answer.result import Arrived, Basis, Gap, Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem, upper_edge, wrap_item
-from verify_rates._compare.number_formats import (
+from verify_rates._pricing.number_formats import (
     format_duration,
     format_number,
     format_quantity,

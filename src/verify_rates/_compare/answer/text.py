@@ -16,9 +16,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Protocol, TypeVar
 
 from verify_rates._compare.answer.result import Basis, Outcome, Point, Study
-from verify_rates._compare.number_formats import format_quantity
-from verify_rates._support.lists import join_with_and
-from verify_rates.checks.reports._notes import counted
+from verify_rates._pricing.number_formats import format_quantity
+from verify_rates._support.lists import counted, join_with_and
 
 CONSISTENT, DISAGREES, INCONCLUSIVE = "consistent", "disagrees", "inconclusive"
 WIDTH = 116

@@ -6,7 +6,7 @@ from collections.abc import Collection, Sequence
 
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.tables import format_setting
-from verify_rates._compare.number_formats import REDUCES_TO, format_range
+from verify_rates._pricing.number_formats import REDUCES_TO, format_range
 
 
 def tuned_values(study: Study, point: Point) -> tuple[dict[str, float], int, float]:

@@ -28,8 +28,7 @@ from verify_rates._compare.answer.text import (
     write_verdict,
 )
 from verify_rates._support.lazy_imports import later
-from verify_rates._support.lists import join_with_and
-from verify_rates.checks.reports._notes import counted
+from verify_rates._support.lists import counted, join_with_and
 
 with later():
     from scipy import special

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from verify_rates._compare.question.values import as_number
+from verify_rates._pricing.values import as_number
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest
 from verify_rates.solvers.method import _BuiltIn

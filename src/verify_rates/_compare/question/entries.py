@@ -19,19 +19,21 @@ from typing import cast, get_type_hints
 
 from verify_rates._arguments import userfile
 from verify_rates._compare.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
-from verify_rates._compare.question.settings import Setting, delay_setting, listed_setting, local_steps_setting
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.question.values import as_list, as_numbers, require_an_exchange
+from verify_rates._pricing.messages import CONTRACTIVE, MASK, Messages
+from verify_rates._pricing.settings import Setting, delay_setting, listed_setting, local_steps_setting
+from verify_rates._pricing.values import as_list, as_numbers, require_an_exchange
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._step_inspection import words_in
+from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.method import REGISTRY, Method, _BuiltIn, get_method
-from verify_rates.solvers.oracle import Compressor
+from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory.claims import Claim, _refuse_namesake, claims
 
 MAX_METHODS = 8  # of one figure
@@ -367,3 +369,12 @@ def _read_hyper_parameters(method: Method, options: Mapping[str, object]) -> dic
         raise UsageError(f"the lists of {method.name} have {count} combinations; give at most {MAX_COMBINATIONS}.")
     variants = Entry(method, {}, lists=numbers).variants
     return {name: tuple(sorted({getattr(variant, name) for variant in variants})) for name in numbers}
+
+
+def choose_compressor(entry: Entry, problem: Oracle) -> Messages | None:
+    """Return the user's compressor, or else the method's own, or else top-k; None if the method does not compress."""
+    if not entry.compresses:
+        return None
+    is_mask = "masked" in entry.operations
+    given = entry.compressor or entry.method.compressor or (MASK if is_mask else CONTRACTIVE)
+    return Messages.of(given, problem.d, is_mask, shapes_of(problem))

@@ -14,7 +14,7 @@ from pathlib import Path
 
 from verify_rates._compare.question.entries import is_convex
 from verify_rates._compare.question.task import Task, describe_problem, is_strongly_convex
-from verify_rates._compare.question.values import as_list, as_number
+from verify_rates._pricing.values import as_list, as_number
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import Dataset, get_data

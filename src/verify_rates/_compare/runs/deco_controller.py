@@ -9,13 +9,13 @@ entries and arrive tau steps late.  They differ in how tau and delta are chosen.
 - ``BestInHindsight`` tunes them by runs on the whole trace, on a finer grid than usual.
 
 The step size and the batch of all three are tuned by the usual search.  The rule depends on the network, so the first
-two are experiments on a single network.
+two are entrants on a single network.
 
 DeCo's rule tries two delays: the least one that covers the latency, and the next.  Each gets the largest delta at which
 no step waits for a message.  Of these two pairs it takes the one with the smaller objective, by default ``(1 -
 delta)/(delta (1 - delta/2)^tau)``.
 
-An ``Experiment`` is one method on one problem.  Its ``complete`` adds the other hyper-parameters to a choice of the
+An ``Entrant`` is one method on one problem.  Its ``complete`` adds the other hyper-parameters to a choice of the
 tuned settings.
 """
 
@@ -30,17 +30,17 @@ from typing import TypeVar
 
 import numpy as np
 
-from verify_rates._compare.question.axes import Link
-from verify_rates._compare.question.bandwidth_trace import Recording
 from verify_rates._compare.question.deco_options import Control
 from verify_rates._compare.question.entries import DELAY
-from verify_rates._compare.question.settings import BATCHES, DELTA, POWERS_OF_TWO, Choice, Setting, Settings, batches_of
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.costs import Bits
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.runner import Record, Run, Runner
 from verify_rates._compare.runs.search_space import Known, SearchSpace, Steps
-from verify_rates._compare.runs.trace_costs import TraceCosts
+from verify_rates._pricing.axes import Link
+from verify_rates._pricing.bandwidth_trace import Recording
+from verify_rates._pricing.costs import Bits
+from verify_rates._pricing.settings import BATCHES, DELTA, POWERS_OF_TWO, Choice, Setting, Settings, batches_of
+from verify_rates._pricing.trace_costs import TraceCosts
 from verify_rates.solvers._engine import arrays
 from verify_rates.solvers._engine.curves import Stop
 from verify_rates.solvers._engine.engine_choice import Float32
@@ -54,25 +54,25 @@ SHORT_DELAY = 32  # steps; with a long delay there is no prediction
 FINER_FACTOR = 1.5  # the finer grid has this multiple of each power of 2
 ROUNDING = 1e-9  # relative, of the bits that fit into a step
 
-Kind = TypeVar("Kind", bound=Experiment)
+Kind = TypeVar("Kind", bound=Entrant)
 
 
-def convert_to(kind: type[Kind], experiment: Experiment) -> Kind:
-    """Return an experiment of this class with the same fields."""
-    return kind(*_field_values(experiment))
+def convert_to(kind: type[Kind], entrant: Entrant) -> Kind:
+    """Return an entrant of this class with the same fields."""
+    return kind(*_field_values(entrant))
 
 
-def _field_values(experiment: object) -> tuple:
-    return tuple(getattr(experiment, member.name) for member in fields(Experiment))
+def _field_values(entrant: object) -> tuple:
+    return tuple(getattr(entrant, member.name) for member in fields(Entrant))
 
 
-class StaticDeco(Experiment):
+class StaticDeco(Entrant):
     """Delay and compression by DeCo's rule for the means of the trace.
 
     Only the batch is left to tune.  A larger one makes a step longer, so the rule chooses anew for each batch.
     """
 
-    def __reduce__(self) -> tuple[type[Experiment], tuple[object, ...]]:
+    def __reduce__(self) -> tuple[type[Entrant], tuple[object, ...]]:
         return type(self), _field_values(self)
 
     @property
@@ -91,9 +91,9 @@ class StaticDeco(Experiment):
         return self.plan.recording
 
     @cached_property
-    def without_rule(self) -> Experiment:
-        """The same method as an ordinary experiment, with any fixed delay and delta."""
-        return convert_to(Experiment, self)
+    def without_rule(self) -> Entrant:
+        """The same method as an ordinary entrant, with any fixed delay and delta."""
+        return convert_to(Entrant, self)
 
     def search_space(self, link: Link) -> SearchSpace:
         """Return the choices of the batch.  The delay and delta have placeholders, which ``complete`` replaces."""
@@ -209,7 +209,7 @@ class AdaptiveDeco(StaticDeco):
     def runner(self) -> Runner:
         usual = self.without_rule.runner
         parts = {member.name: getattr(usual, member.name) for member in fields(usual)}
-        return _AdaptiveRunner(**parts | {"cores": 1}, experiment=self)
+        return _AdaptiveRunner(**parts | {"cores": 1}, entrant=self)
 
     @cached_property
     def costs(self) -> TraceCosts:
@@ -219,23 +219,23 @@ class AdaptiveDeco(StaticDeco):
 class _AdaptiveCosts(TraceCosts):
     """Reads the seconds and the bits from the courses, which have timed their steps on the trace."""
 
-    def __init__(self, experiment: AdaptiveDeco) -> None:
-        super().__init__(experiment.method_as_run, experiment._network, experiment.complete, 1, experiment.recording)
-        self._experiment = experiment
+    def __init__(self, entrant: AdaptiveDeco) -> None:
+        super().__init__(entrant.method_as_run, entrant._network, entrant.complete, 1, entrant.recording)
+        self._entrant = entrant
 
     def _steps_to_simulate(self, choice: Choice, steps: float) -> int:
         """Return how many steps to simulate.  A course goes on where it has stopped, so nothing is rounded up."""
         return min(max(math.ceil(steps), 1), self.max_simulated_steps(choice))
 
     def _simulate_each_start(self, link: Link, choice: Choice, steps: int) -> Iterator[np.ndarray]:
-        for course in self._experiment.courses(batches_of(choice)):
+        for course in self._entrant.courses(batches_of(choice)):
             course.follow(steps)
             yield np.append(0.0, course.done[:steps])
 
     def bits(self, choice: Choice, steps: np.ndarray) -> Bits:
         """Return the bits after each of these numbers of steps, as a mean over the starts."""
-        _, deltas = self._experiment.delays_and_deltas(batches_of(choice), int(steps.max()))
-        costs = self._experiment.without_rule.costs
+        _, deltas = self._entrant.delays_and_deltas(batches_of(choice), int(steps.max()))
+        costs = self._entrant.without_rule.costs
         distinct, indices = np.unique(deltas, return_inverse=True)
         bits_by_delta = np.array([costs.bits_per_step(Choice({DELTA: delta, DELAY: 0})) for delta in distinct])
         bits_by_step = sum(bits_by_delta[row] for row in indices.reshape(deltas.shape)) / len(deltas)
@@ -248,21 +248,21 @@ class _AdaptiveCosts(TraceCosts):
 class _AdaptiveRunner(Runner):
     """Runs along the courses.  It uses NumPy, since compiled code cannot change its compressor."""
 
-    experiment: AdaptiveDeco = field(kw_only=True)
+    entrant: AdaptiveDeco = field(kw_only=True)
 
     def is_random(self, task: Task, settings: Settings) -> bool:
         """Return True, since the seeds differ at least in their start in the trace."""
         return True
 
     def _key_of_run(self, task: Task, run: Run) -> list[object]:
-        experiment = self.experiment
-        network = [repr(experiment.recording), list(experiment.mean_link), repr(experiment.plan.network)]
-        return [*super()._key_of_run(task, run), list(experiment.control), *network]
+        entrant = self.entrant
+        network = [repr(entrant.recording), list(entrant.mean_link), repr(entrant.plan.network)]
+        return [*super()._key_of_run(task, run), list(entrant.control), *network]
 
     def _run_seeds(self, task: Task, run: Run, trials: Sequence[int]) -> Record:
         """Simulate these seeds, each with the delays and the deltas of its course."""
         batches = batches_of(run.settings)
-        every_course = self.experiment.courses(batches)
+        every_course = self.entrant.courses(batches)
         courses = [every_course[trial % len(every_course)] for trial in trials]
         delays = [course.delays(run.steps) for course in courses]
 
@@ -277,7 +277,7 @@ class _AdaptiveRunner(Runner):
             x0=task.start if task.is_nudged else None,
             measures=[self.measure],
             every=run.every,
-            sampled=self.experiment.plan.sampled,
+            sampled=self.entrant.plan.sampled,
             until=run.until,
         )
 
@@ -306,13 +306,13 @@ def _set_compressor(
         run.world.compressor = compressor_at(course.delta[step])
 
 
-class BestInHindsight(Experiment):
+class BestInHindsight(Entrant):
     """The best static delay and compression, tuned by runs on the trace.
 
     DeCo's rule is not bound to powers of 2, so this rival gets values between them too.
     """
 
-    def __reduce__(self) -> tuple[type[Experiment], tuple[object, ...]]:
+    def __reduce__(self) -> tuple[type[Entrant], tuple[object, ...]]:
         return type(self), _field_values(self)
 
     def search_space(self, link: Link) -> SearchSpace:

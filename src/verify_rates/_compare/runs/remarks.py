@@ -1,7 +1,7 @@
 """Write the notes on what is unusual about the runs of one method on one problem.
 
 The answer of a comparison prints them, so that no reader takes a time for something that was not run.  An
-``Experiment`` is that method on that problem, and a ``Choice`` has its tuned settings, such as H and delta.  ``Tuned``
+``Entrant`` is that method on that problem, and a ``Choice`` has its tuned settings, such as H and delta.  ``Tuned``
 is the run at the best step size.
 """
 
@@ -9,7 +9,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from verify_rates._compare.number_formats import (
+from verify_rates._compare.runs.entrant import Entrant
+from verify_rates._compare.runs.probes import is_plain_sgd, keeps_models_apart
+from verify_rates._compare.runs.step_size_search import Ending, Tuned
+from verify_rates._pricing.number_formats import (
     JUMPED,
     MEAN_MODEL,
     TOO_FEW_STEPS,
@@ -18,10 +21,7 @@ from verify_rates._compare.number_formats import (
     format_percent,
     format_range,
 )
-from verify_rates._compare.question.settings import DELTA, Choice
-from verify_rates._compare.runs.experiment import Experiment
-from verify_rates._compare.runs.probes import is_plain_sgd, keeps_models_apart
-from verify_rates._compare.runs.step_size_search import Ending, Tuned
+from verify_rates._pricing.settings import DELTA, Choice
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.problems._gradient_accumulation import is_noisy
 from verify_rates.solvers.topologies import get_topology
@@ -31,82 +31,82 @@ BRIEF_LAGS = 4  # a run is brief within this many times the steps that a gradien
 SAME_DELTA = 1.1  # a delta that was rounded by less than this factor is not worth a word
 
 
-def describe_runs(experiment: Experiment, chosen: Collection[Choice]) -> Iterator[str]:
+def describe_runs(entrant: Entrant, chosen: Collection[Choice]) -> Iterator[str]:
     """Yield a sentence for each unusual thing about the task, the costs and the messages of the ``chosen`` runs."""
-    task, name = experiment.task, experiment.entry.title
+    task, name = entrant.task, entrant.entry.title
     if task.allocates:
         yield "The workers keep the sum of their vectors, so the task is to allocate it: their gradients must agree"
-    elif any(keeps_models_apart(experiment, choice) for choice in set(chosen)):
+    elif any(keeps_models_apart(entrant, choice) for choice in set(chosen)):
         yield f"The error of {name} {MEAN_MODEL}"
     if task.is_nudged:
         yield "All runs start at a random point next to 0, since a method cannot leave 0 itself"
-    for parameter, tie in experiment.entry.derived.items():  # it follows from the compressor or from the sample
+    for parameter, tie in entrant.entry.derived.items():  # it follows from the compressor or from the sample
         yield f"{name} runs with {parameter} = {tie}"
-    if experiment.entry.is_asynchronous and (experiment.plan.sampled or task.problem.n) < task.problem.n:
+    if entrant.entry.is_asynchronous and (entrant.plan.sampled or task.problem.n) < task.problem.n:
         yield (
-            f"Warning: all {task.problem.n} workers of {name} compute at once, but only the {experiment.plan.sampled} "
+            f"Warning: all {task.problem.n} workers of {name} compute at once, but only the {entrant.plan.sampled} "
             "sampled ones of a synchronous method; to fix the buffer alone, write 'fedbuff(buffer=2)'"
         )
-    if min(experiment.plan.batches) > 1 and not is_noisy(task.problem):
+    if min(entrant.plan.batches) > 1 and not is_noisy(task.problem):
         yield f"Warning: gradient accumulation is not used on {task.problem.name}, whose gradients have no noise"
-    if experiment.full_gradient_batches > 1:
-        batches = format_number(experiment.full_gradient_batches)
+    if entrant.full_gradient_batches > 1:
+        batches = format_number(entrant.full_gradient_batches)
         yield f"{name} takes full gradients, and each costs as much as {batches} batches"
-    topology = experiment.plan.run_options(experiment.entry).get("topology")
+    topology = entrant.plan.run_options(entrant.entry).get("topology")
     if topology is not None and getattr(get_topology(topology, task.problem.n), "random", False):
         yield f"A step of {name} takes the mean time of the graphs that it may draw, each with its slowest worker"
-    yield from _describe_warm_ups(experiment, chosen)
-    yield from _describe_messages(experiment)
-    has_free_ratio = experiment.messages and experiment.messages.is_tuned  # its times show what each ratio saves
-    if not has_free_ratio and (caveat := experiment.costs.message_caveat(experiment.mildest)):
+    yield from _describe_warm_ups(entrant, chosen)
+    yield from _describe_messages(entrant)
+    has_free_ratio = entrant.messages and entrant.messages.is_tuned  # its times show what each ratio saves
+    if not has_free_ratio and (caveat := entrant.costs.message_caveat(entrant.mildest)):
         yield f"Warning: for {name}, {caveat.removesuffix('.')}"
 
 
-def _describe_warm_ups(experiment: Experiment, chosen: Collection[Choice]) -> Iterator[str]:
-    costs, name = experiment.costs, experiment.entry.title
+def _describe_warm_ups(entrant: Entrant, chosen: Collection[Choice]) -> Iterator[str]:
+    costs, name = entrant.costs, entrant.entry.title
     if any(map(costs.early_steps, chosen)):
         yield f"The first steps of {name} send other messages than the later ones, and each is timed as it is"
     elif any(costs.warm_up(choice).steps for choice in chosen):
         yield f"The first steps of {name} differ, but are timed like later ones, since chance decides what is sent"
 
 
-def _describe_messages(experiment: Experiment) -> Iterator[str]:
+def _describe_messages(entrant: Entrant) -> Iterator[str]:
     """Yield sentences where the messages are not what the user would expect from the compressor's name."""
-    messages, name, d = experiment.messages, experiment.entry.title, experiment.task.problem.d
-    if deltas := experiment.costs.measured_deltas.values():
+    messages, name, d = entrant.messages, entrant.entry.title, entrant.task.problem.d
+    if deltas := entrant.costs.measured_deltas.values():
         sent = format_range(list(deltas), _format_percent)
         yield (
             f"The messages of {name} vary in length, and its runs have sent {sent} of the entries; "
             "its learning rate is tuned for the fewest steps, and its worst case sends whole vectors"
         )
-    if experiment.costs.pieces != 1:
+    if entrant.costs.pieces != 1:
         yield f"The compressor of {name} is timed on pieces of {d} entries, so it saves the same share as in the runs"
     if messages:
-        yield from messages.warn_of_dimension(d, entries_of(experiment.plan.network["size"]))
+        yield from messages.warn_of_dimension(d, entries_of(entrant.plan.network["size"]))
     if not (messages and messages.is_sparse):
         return
 
-    link = experiment.plan.links[0]
-    is_left_to_tuning = messages.is_tuned and link.delta is None and experiment.entry.control is None
-    if is_left_to_tuning and min(experiment.search_space(link).values[DELTA]) == 1:
+    link = entrant.plan.links[0]
+    is_left_to_tuning = messages.is_tuned and link.delta is None and entrant.entry.control is None
+    if is_left_to_tuning and min(entrant.search_space(link).values[DELTA]) == 1:
         yield (
             f"Warning: {name} runs {UNCOMPRESSED}, since no sparse message clearly saves time with "
-            f"{experiment.task.problem.n} workers in dimension {d}"
+            f"{entrant.task.problem.n} workers in dimension {d}"
         )
 
     # A sparsifier keeps a whole number of entries, so a small problem may not have the delta that was asked for.
     # The user has named it as an option, or in the compressor's text (`meant`), as in "topk:1%".
     asked_delta = link.delta if messages.is_tuned else messages.meant
-    used_delta = experiment.mildest[DELTA]  # where delta is given, all choices have this one
+    used_delta = entrant.mildest[DELTA]  # where delta is given, all choices have this one
     if asked_delta and not 1 / SAME_DELTA < used_delta / asked_delta < SAME_DELTA:
-        advice = "" if experiment.task.is_training else "; take a wider one, such as 'language'"
+        advice = "" if entrant.task.is_training else "; take a wider one, such as 'language'"
         yield (
             f"{name} runs and is timed with {format_percent(float(format_number(used_delta)))} of the entries, "
             f"and not with {_format_percent(asked_delta)}, since the problem has only {d}{advice}"
         )
 
 
-def warn_of_brief_runs(experiment: Experiment, best: Iterable[tuple[Choice, Tuned]]) -> Iterator[str]:
+def warn_of_brief_runs(entrant: Entrant, best: Iterable[tuple[Choice, Tuned]]) -> Iterator[str]:
     """Warn if a run ends after so few messages that it says little about the method.
 
     On a nonconvex loss, one step of just the right length can make the gradient small.  On a convex one, few rounds of
@@ -115,24 +115,24 @@ def warn_of_brief_runs(experiment: Experiment, best: Iterable[tuple[Choice, Tune
     brief = {
         choice: tuned.convergence.steps
         for choice, tuned in best
-        if tuned.convergence.steps <= BRIEF_LAGS * experiment.runner.lag(experiment.complete(choice))
+        if tuned.convergence.steps <= BRIEF_LAGS * entrant.runner.lag(entrant.complete(choice))
     }
-    if brief and experiment.task.measure == "grad_norm":
+    if brief and entrant.task.measure == "grad_norm":
         yield (
             f"Warning: some runs end after a few messages, so they {JUMPED}, "
             "and tuning may miss such a jump; lower the target, or give a budget to compare the losses"
         )
-    elif any(is_plain_sgd(experiment, choice) for choice in brief):
+    elif any(is_plain_sgd(entrant, choice) for choice in brief):
         yield f"Warning: SGD can finish within {BRIEF_LAGS} steps, {TOO_FEW_STEPS}; lower the target"
     elif any(steps <= BRIEF_LAGS for steps in brief.values()):
         yield f"Warning: some runs finish within {BRIEF_LAGS} steps, {TOO_FEW_STEPS}; lower the target"
 
 
-def explain_shortfall(experiment: Experiment, tuned: Tuned) -> str:
+def explain_shortfall(entrant: Entrant, tuned: Tuned) -> str:
     """Say why the runs have not reached the accuracy.  The text is empty if they have."""
-    if experiment.task.is_training:
+    if entrant.task.is_training:
         # The relative error of a loss is (loss - offset)/(first - offset), which is solved for the loss here.
-        offset, first = experiment.runner.error_offset(experiment.task), experiment.runner.first_error(experiment.task)
+        offset, first = entrant.runner.error_offset(entrant.task), entrant.runner.first_error(entrant.task)
         quantity, value = "loss", format_number(offset + tuned.convergence.relative_error * (first - offset))
     else:
         quantity, value = "error", f"{_format_percent(tuned.convergence.relative_error)} of its start"

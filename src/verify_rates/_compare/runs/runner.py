@@ -25,15 +25,16 @@ from typing import NamedTuple, cast
 import numpy as np
 from scipy import special
 
-from verify_rates._compare.number_formats import format_percent
 from verify_rates._compare.question.entries import DELAY
 from verify_rates._compare.question.error_measures import MEASURES, describe_error
-from verify_rates._compare.question.messages import Messages
 from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.question.settings import DELTA, Choice, Settings, batches_of, hyper_parameters
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
 from verify_rates._compare.runs.divergence import ends_far_above, is_rising
+from verify_rates._pricing.messages import Messages
+from verify_rates._pricing.number_formats import format_percent
+from verify_rates._pricing.settings import DELTA, Choice, Settings, batches_of, hyper_parameters
+from verify_rates._pricing.values import MAX_STEPS
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates._work.process_pool import shared_out
 from verify_rates.errors import Unsupported, UsageError
@@ -52,7 +53,6 @@ from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED, STAYS
 from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers
 
-MAX_STEPS = 400_000  # to the accuracy, in one run
 SEARCH_RECORDS = 60  # errors that a run records during tuning
 FRESH_RECORDS = 90  # and with fresh seeds
 AVERAGED_RUNS = 16  # runs of different lengths, in which the error of the averaged iterate is measured

@@ -19,9 +19,9 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 from functools import cached_property
 
-from verify_rates._compare.question.axes import Link
-from verify_rates._compare.question.settings import BATCHES, Choice, Setting, Settings, batches_of
-from verify_rates._compare.runs.costs import Costs
+from verify_rates._pricing.axes import Link
+from verify_rates._pricing.costs import Costs
+from verify_rates._pricing.settings import BATCHES, Choice, Setting, Settings, batches_of
 from verify_rates.errors import UsageError
 
 BETTER = 0.97  # a choice is better if it needs less than this fraction of the seconds

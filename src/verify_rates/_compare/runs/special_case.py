@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from verify_rates._compare.question.settings import BATCHES, Choice, without_batches
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.probes import is_plain_sgd
+from verify_rates._pricing.settings import BATCHES, Choice, without_batches
 
 
 class SpecialCase(NamedTuple):
@@ -28,14 +28,12 @@ class SpecialCase(NamedTuple):
         return Choice({BATCHES: choice[BATCHES]} if BATCHES in choice else {})
 
 
-def find_sgd_case(experiment: Experiment) -> SpecialCase | None:
+def find_sgd_case(entrant: Entrant) -> SpecialCase | None:
     """Find the settings at which the method is plain SGD; None if there are none, and for SGD itself.
 
     Only the choice nearest to SGD (``mildest``) is tried on each network, such as H = 1 without compression.
     """
-    if experiment.is_sgd:
+    if entrant.is_sgd:
         return None
-    mildest = dict.fromkeys(
-        Choice(without_batches(experiment.search_space(link).mildest)) for link in experiment.plan.links
-    )
-    return next((SpecialCase(values) for values in mildest if is_plain_sgd(experiment, values)), None)
+    mildest = dict.fromkeys(Choice(without_batches(entrant.search_space(link).mildest)) for link in entrant.plan.links)
+    return next((SpecialCase(values) for values in mildest if is_plain_sgd(entrant, values)), None)

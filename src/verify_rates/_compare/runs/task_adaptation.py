@@ -15,7 +15,7 @@ import numpy as np
 from verify_rates._compare.question.entries import DELAY, Entry
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.runner import PROBE_STEP
 
 STEPS = 8
@@ -41,10 +41,10 @@ def adapt_task(task: Task, entries: Sequence[Entry], plan: Plan) -> Task:
 
 def _probe_moves(entry: Entry, task: Task, plan: Plan) -> np.ndarray:
     """Return how far each worker's model has moved after a few very short steps."""
-    experiment = Experiment.of(entry, task, plan)
-    settings = experiment.complete(experiment.mildest)  # nearest to plain SGD, such as H = 1
+    entrant = Entrant.of(entry, task, plan)
+    settings = entrant.complete(entrant.mildest)  # nearest to plain SGD, such as H = 1
     steps = STEPS + int(settings.get(DELAY, 0))  # nothing may move before the first message arrives
-    return experiment.runner.displacement(task, settings, PROBE_STEP / task.values.get("L", 1.0), steps)
+    return entrant.runner.displacement(task, settings, PROBE_STEP / task.values.get("L", 1.0), steps)
 
 
 def _keeps_the_sum(moves: np.ndarray) -> bool:

@@ -17,13 +17,13 @@ from dataclasses import replace
 from functools import partial
 
 from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.question.settings import Choice, Settings, batches_of
 from verify_rates._compare.runs import schedule_tuner, step_size_search
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.runner import MAX_STEPS, Convergence, Record, Runner
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.special_case import SpecialCase
 from verify_rates._compare.runs.step_size_search import LUCKY, PATIENCE, Ending, Start, Tuned, guess_start
+from verify_rates._pricing.settings import Choice, Settings, batches_of
 from verify_rates.theory._quadratic.prediction import Prediction
 
 MAX_DISAGREEMENT = 1.5  # a prediction has failed if the run at its choice differs by a larger factor
@@ -40,7 +40,7 @@ def _agrees(steps: float, predicted: float) -> bool:
 
 
 class Tuner:
-    """Tunes one experiment on all networks.  A search with few seeds picks the choices, and fresh seeds measure them.
+    """Tunes one entrant on all networks.  A search with few seeds picks the choices, and fresh seeds measure them.
 
     ``first`` is where the search for a step size begins without a prediction.  If it ``is_final``, none is searched.
     The ``special_case`` has the settings at which the method is SGD.  These are not searched either, since
@@ -52,19 +52,19 @@ class Tuner:
 
     def __init__(
         self,
-        experiment: Experiment,
+        entrant: Entrant,
         predicted: Callable[[Choice], Prediction] = lambda _: NO_PREDICTION,
         first: Callable[[Choice], float] | None = None,
         is_final: bool = False,
         special_case: SpecialCase | None = None,
     ) -> None:
-        self._experiment = experiment
+        self._entrant = entrant
         self._predicted = predicted
         self._first_gamma = first
         self._is_final = is_final
         self._special_case = special_case
-        self._gamma_tuning = step_size_search if experiment.plan.schedule == CONSTANT else schedule_tuner  # a module
-        self._eps = experiment.runner.eps(experiment.task)
+        self._gamma_tuning = step_size_search if entrant.plan.schedule == CONSTANT else schedule_tuner  # a module
+        self._eps = entrant.runner.eps(entrant.task)
         self._searched: dict[Choice, Tuned] = {}  # with the few seeds of the search
         self._search_steps: dict[Choice, float] = {}  # the steps of these searches
         self._confirmed_runs: dict[Choice, Tuned] = {}  # with fresh seeds
@@ -90,23 +90,21 @@ class Tuner:
         """
         expected = steps if self._gamma_tuning is step_size_search else schedule_tuner.expected_steps_for(length)
         runner, settings = self._runner_and_settings(choice)
-        tuned = self._gamma_tuning.measure_at_or_below(
-            runner, self._experiment.task, settings, self._eps, gamma, expected
-        )
+        tuned = self._gamma_tuning.measure_at_or_below(runner, self._entrant.task, settings, self._eps, gamma, expected)
         self._store_if_faster(choice, tuned)
         return tuned
 
     def ends_at_target(self, choice: Choice, gamma: float, length: int) -> bool:
         """Return whether fresh seeds reach the target with this one schedule, up to rounding."""
         runner, settings = self._runner_and_settings(choice)
-        runs = schedule_tuner.Schedules(runner, self._experiment.task, settings)
+        runs = schedule_tuner.Schedules(runner, self._entrant.task, settings)
         error = runs.mean_final_error(gamma, runs.round_up(length), fresh=True)
         return error <= self._eps or math.isclose(error, self._eps, rel_tol=SAME_LOSS)
 
     def record(self, choice: Choice, tuned: Tuned) -> Record:
         """Return the errors along the tuned run."""
         runner, _ = self._runner_and_settings(choice)
-        return runner.record(self._experiment.task, tuned.convergence.run)
+        return runner.record(self._entrant.task, tuned.convergence.run)
 
     def measure_prediction(self, choice: Choice) -> float:
         """Return the steps of fresh seeds at the predicted step size; NaN if they need far more than predicted."""
@@ -167,7 +165,7 @@ class Tuner:
             self._tune_gamma(space, choice, math.inf)
         # Steps vary with the seeds, so the search looks two grid points far.
         steps_of = partial(self._tune_gamma, space)
-        return replace(space, reach=2).search(steps_of, self._search_steps, self._experiment.entry.round_length)
+        return replace(space, reach=2).search(steps_of, self._search_steps, self._entrant.entry.round_length)
 
     def _measure_close_neighbours(self, space: SearchSpace, best: Choice) -> None:
         """Give fresh seeds to the neighbours whose search comes close to the best time."""
@@ -204,7 +202,7 @@ class Tuner:
         Such a run ends before the quadratic model describes it, and one lucky round moves it much.  So the prediction
         rules nothing out there, and fresh seeds measure the close neighbours too.
         """
-        period = self._experiment.runner.steps_per_round(self._experiment.complete(choice))
+        period = self._entrant.runner.steps_per_round(self._entrant.complete(choice))
         return (
             self._gamma_tuning is step_size_search
             and choice in known
@@ -222,7 +220,7 @@ class Tuner:
 
     def _confirm(self, choice: Choice, found: Tuned) -> Tuned:
         """Return what fresh seeds measure at the step size of the search, or at a refined one."""
-        task = self._experiment.task
+        task = self._entrant.task
         runner, settings = self._runner_and_settings(choice)
         gamma, expected = self._predicted(choice)
         steps = found.convergence.steps
@@ -254,17 +252,17 @@ class Tuner:
 
     def _run_at(self, choice: Choice, gamma: float, horizon: float, fresh: bool) -> Convergence:
         runner, settings = self._runner_and_settings(choice)
-        return runner.run_to_accuracy(self._experiment.task, settings, gamma, self._eps, horizon, fresh)
+        return runner.run_to_accuracy(self._entrant.task, settings, gamma, self._eps, horizon, fresh)
 
     def _as_choice_of_sgd(self, choice: Choice) -> Choice | None:
         return self._special_case.to_sgd_choice(choice) if self._special_case else None
 
     def _runner_and_settings(self, choice: Choice) -> tuple[Runner, Settings]:
         """Return how the choice is run.  Where the method is SGD, SGD's runner has the runs in its cache."""
-        experiment = self._experiment
+        entrant = self._entrant
         if (sgd_choice := self._as_choice_of_sgd(choice)) is not None:
-            return experiment.sgd.runner, experiment.sgd.complete(sgd_choice)
-        return experiment.runner, experiment.complete(choice)
+            return entrant.sgd.runner, entrant.sgd.complete(sgd_choice)
+        return entrant.runner, entrant.complete(choice)
 
     def _store_if_faster(self, choice: Choice, tuned: Tuned) -> None:
         known = self._confirmed_runs.get(choice)
@@ -274,11 +272,11 @@ class Tuner:
 
     def _count_bits(self, choice: Choice, tuned: Tuned) -> None:
         """Tell the cost model what the runs have sent, if the length of a message depends on the data."""
-        experiment = self._experiment
-        if experiment.messages and experiment.messages.is_counted and not tuned.convergence.diverged:
+        entrant = self._entrant
+        if entrant.messages and entrant.messages.is_counted and not tuned.convergence.diverged:
             steps = tuned.convergence.steps if tuned.ending is Ending.REACHED else tuned.horizon
-            delta = experiment.runner.equivalent_delta(experiment.task, experiment.complete(choice), tuned.gamma, steps)
-            experiment.costs.measured_deltas[choice] = delta
+            delta = entrant.runner.equivalent_delta(entrant.task, entrant.complete(choice), tuned.gamma, steps)
+            entrant.costs.measured_deltas[choice] = delta
 
     def _may_win(self, space: SearchSpace, choice: Choice, best: Choice, max_steps: float) -> bool:
         """Return whether a choice is worth a search: it is predicted near the best, and a trial run converges."""
@@ -296,9 +294,9 @@ class Tuner:
         if self._as_choice_of_sgd(choice) is not None:
             return self._store_search(choice, self._adopted[choice]) if choice in self._adopted else math.inf
 
-        experiment = self._experiment
-        settings = experiment.complete(choice)
-        if max_steps < experiment.runner.steps_per_round(settings):  # not even one round fits
+        entrant = self._entrant
+        settings = entrant.complete(choice)
+        if max_steps < entrant.runner.steps_per_round(settings):  # not even one round fits
             return math.inf
         max_steps = min(max_steps, self._step_limit(choice, has_rival=max_steps < math.inf))
 
@@ -314,7 +312,7 @@ class Tuner:
         else:
             start = self._choose_start(space, choice)
             tuned = self._gamma_tuning.search_step_size(
-                experiment.runner, experiment.task, settings, self._eps, start, max_steps
+                entrant.runner, entrant.task, settings, self._eps, start, max_steps
             )
         return self._store_search(choice, tuned)
 
@@ -328,26 +326,26 @@ class Tuner:
 
     def _step_limit(self, choice: Choice, has_rival: bool) -> float:
         """Return the steps after which a run is cut."""
-        experiment = self._experiment
-        steps: float = MAX_BUDGETS * experiment.plan.budget if experiment.plan.budget else MAX_STEPS
+        entrant = self._entrant
+        steps: float = MAX_BUDGETS * entrant.plan.budget if entrant.plan.budget else MAX_STEPS
         # While no choice has converged and none is predicted to, a larger batch gets no more work than the smallest.
         if not has_rival and self._predicted(choice).steps > MAX_STEPS:
-            steps /= batches_of(choice) / batches_of(experiment.mildest)
+            steps /= batches_of(choice) / batches_of(entrant.mildest)
         return min(
             steps,
             MAX_STEPS,
-            experiment.plan.most_rounds * experiment.runner.steps_per_round(experiment.complete(choice)),
+            entrant.plan.most_rounds * entrant.runner.steps_per_round(entrant.complete(choice)),
         )
 
     def _choose_start(self, space: SearchSpace, choice: Choice) -> Start:
         """Start at the prediction, or else at the nearest choice that has converged, or else at a guess."""
-        experiment = self._experiment
+        entrant = self._entrant
         if (prediction := self._predicted(choice)).steps <= MAX_STEPS:
             return Start(*prediction, is_close=True)
         reached = [other for other, steps in self._search_steps.items() if steps < math.inf and other in space]
         if reached:
             nearest = self._searched[min(reached, key=lambda other: space.distance(other, choice))]
             return Start(nearest.gamma, nearest.convergence.steps, is_close=False)
-        start = guess_start(experiment.runner, experiment.task, experiment.complete(choice))
+        start = guess_start(entrant.runner, entrant.task, entrant.complete(choice))
         gamma = self._first_gamma(choice) if self._first_gamma else start.gamma
-        return Start(gamma, experiment.plan.budget or start.steps, is_close=False)
+        return Start(gamma, entrant.plan.budget or start.steps, is_close=False)

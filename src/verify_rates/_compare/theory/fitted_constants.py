@@ -24,11 +24,11 @@ from typing import NamedTuple, cast
 
 import sympy as sp
 
-from verify_rates._compare.question.settings import BATCHES, DELTA, Choice, batches_of, hyper_parameters
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.promises import Promise
 from verify_rates._guarantees.assumptions import Arguments, noise_at_minimiser
+from verify_rates._pricing.settings import BATCHES, DELTA, Choice, batches_of, hyper_parameters
 from verify_rates._support.significant_digits import round_towards
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._lyapunov.fitted_constants import refitted
@@ -125,7 +125,7 @@ class Fitter:
 
     def with_noise_at_minimiser(self) -> Fitter | None:
         """Return the fitter for that class of noise; None unless the task lies in it."""
-        task = self.bounded.experiment.task
+        task = self.bounded.entrant.task
         return replace(self, at_minimiser=True) if task.convex and noise_at_minimiser(task.problem) else None
 
     def at(self, choice: Choice, gamma: float) -> Promise:
@@ -184,7 +184,7 @@ class Fitter:
 
         # Any other trial must gain even if the constants stay as they are.
         step_factor = 2 ** ((other.step - trial.step) / STEP_SIZES_PER_OCTAVE)
-        batch_factor = self.bounded.experiment.task.noise_divisor(batches_of(other.choice)) / batches_of(trial.choice)
+        batch_factor = self.bounded.entrant.task.noise_divisor(batches_of(other.choice)) / batches_of(trial.choice)
         rounds_now = proved.guess_rounds(self.eps, step_factor=1, batch_factor=1)
         steps = proved.steps * proved.guess_rounds(self.eps, step_factor, batch_factor) / rounds_now
         return steps * space.seconds_per_step(other.choice) < BETTER * proved.steps * space.seconds_per_step(
@@ -193,7 +193,7 @@ class Fitter:
 
     @property
     def _constants(self) -> Mapping[str, float]:
-        return self.bounded.experiment.task.values
+        return self.bounded.entrant.task.values
 
     @property
     def _has_linear_rate(self) -> bool:
@@ -216,7 +216,7 @@ class Fitter:
         """Return what replaces the theorem's sigma2.  A full pass has no noise, so both fitters share its proofs."""
         if not self.at_minimiser:
             return {}
-        return noise_at_minimiser(self.bounded.experiment.task.problem_at(batches_of(trial.choice))) or {}
+        return noise_at_minimiser(self.bounded.entrant.task.problem_at(batches_of(trial.choice))) or {}
 
     def _prove(self, trial: _Trial) -> _Proved:
         """Solve the theorem's proof for this trial.  The result is cached."""
@@ -238,7 +238,7 @@ class Fitter:
 
         proof = (self.theorem.certificate or {})["sha256"]
         key = tester.runner.cache_key(
-            "fitted", bounded.experiment.task, proof, hyper, symbols, noise, trial.progress, self.eps
+            "fitted", bounded.entrant.task, proof, hyper, symbols, noise, trial.progress, self.eps
         )
         return _Proved(*tester.runner.cache.get(key, solve))
 

@@ -21,8 +21,8 @@ from dataclasses import replace
 from functools import cached_property, partial
 
 from verify_rates._compare.answer.result import Basis, Exponent, Gap, Pending, Point, Study
-from verify_rates._compare.question.settings import BATCHES, without_batches
 from verify_rates._compare.question.task import Task
+from verify_rates._pricing.settings import BATCHES, without_batches
 from verify_rates._support.lazy_imports import later
 
 with later():
@@ -74,7 +74,7 @@ class _Explanation:
 
     @property
     def _task(self) -> Task:
-        return self._bounded.experiment.task
+        return self._bounded.entrant.task
 
     def _hard_twin(self, point: Point) -> Task | None:
         """Return the hard function with the problem's constants; None if it cannot start about as far away."""
@@ -121,14 +121,12 @@ class _Explanation:
 
     def exponents(self) -> list[Exponent]:
         """Measure the power with which the steps grow in H, tau, the noise and so on, in runs and in the formula."""
-        experiment = self._bounded.experiment
+        entrant = self._bounded.entrant
         if self._bounded.formula is None:
             return []
         # Heterogeneity is varied only for a method that compresses, takes local steps or draws at random.
-        feels_heterogeneity = bool(
-            experiment.messages or experiment.entry.round_length or experiment.entry.tosses_coins
-        )
-        return list(measure_exponents(self._bounded.tester, experiment.task.convex, feels_heterogeneity))
+        feels_heterogeneity = bool(entrant.messages or entrant.entry.round_length or entrant.entry.tosses_coins)
+        return list(measure_exponents(self._bounded.tester, entrant.task.convex, feels_heterogeneity))
 
     def _settings(self, point: Point, task: Task) -> dict[str, float]:
         """Return the bound's settings.

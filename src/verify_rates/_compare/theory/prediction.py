@@ -16,13 +16,13 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property
 
 from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.question.settings import Choice, batches_of, hyper_parameters
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import round_up_to_rounds
-from verify_rates._compare.runs.experiment import Experiment
+from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.runs.special_case import SpecialCase
 from verify_rates._compare.runs.tuner import FEW_ROUNDS, NO_PREDICTION
+from verify_rates._pricing.settings import Choice, batches_of, hyper_parameters
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._quadratic.prediction import Forecast, Prediction, QuadraticModel, quadratic_model
@@ -65,10 +65,8 @@ class Predictor:
     The ``special_case`` has the settings at which the method is SGD, such as H = 1.  There ``sgd`` predicts for it.
     """
 
-    def __init__(
-        self, experiment: Experiment, special_case: SpecialCase | None = None, sgd: Predictor | None = None
-    ) -> None:
-        self._experiment = experiment
+    def __init__(self, entrant: Entrant, special_case: SpecialCase | None = None, sgd: Predictor | None = None) -> None:
+        self._entrant = entrant
         self._special_case = special_case
         self._sgd = sgd
         self.steps: dict[Choice, float] = {}
@@ -77,20 +75,20 @@ class Predictor:
     @cached_property
     def why_none(self) -> str:
         """The reason if the method has no prediction on this problem; empty otherwise."""
-        experiment = self._experiment
-        if experiment.task.is_training:
+        entrant = self._entrant
+        if entrant.task.is_training:
             return "A loss has no prediction, since the quadratic model describes only the end of a training"
-        if experiment.entry.is_asynchronous:
-            return f"{experiment.entry.title} has no prediction, since the model knows no arrivals of a time line"
-        if has_weights(experiment.task.problem):
+        if entrant.entry.is_asynchronous:
+            return f"{entrant.entry.title} has no prediction, since the model knows no arrivals of a time line"
+        if has_weights(entrant.task.problem):
             return "The prediction needs equal workers, and these have weights"
-        if experiment.plan.schedule != CONSTANT:
+        if entrant.plan.schedule != CONSTANT:
             return "A learning rate with a schedule has no prediction"
         # The choice nearest to plain SGD shows whether the model can follow the method's step at all.
-        found = self._solve_model(experiment.mildest, near=None)
+        found = self._solve_model(entrant.mildest, near=None)
         if not isinstance(found, str):
             return ""
-        return found if "no prediction" in found else f"{experiment.entry.method.name} has no prediction: {found}"
+        return found if "no prediction" in found else f"{entrant.entry.method.name} has no prediction: {found}"
 
     def __call__(self, choice: Choice) -> Prediction:
         """Return the prediction.  Its steps are inf if the model never converges, or cannot follow this choice."""
@@ -120,7 +118,7 @@ class Predictor:
     def search(self, space: SearchSpace) -> None:
         """Predict the choices that a local search for the fastest one visits."""
         if not self.why_none:
-            space.search(lambda choice, _: self(choice).steps, self.steps, self._experiment.entry.round_length)
+            space.search(lambda choice, _: self(choice).steps, self.steps, self._entrant.entry.round_length)
 
     def favourites(self, space: SearchSpace) -> list[Choice]:
         """Return the fastest choice so far, and those of the subspaces that come close.  None may converge.
@@ -136,7 +134,7 @@ class Predictor:
         if self.why_none:
             return self.why_none
         reason = next(self._find_misfits(chosen), "")
-        return f"{self._experiment.entry.title} has no prediction without runs, since {reason}" if reason else ""
+        return f"{self._entrant.entry.title} has no prediction without runs, since {reason}" if reason else ""
 
     def explain_misses(self, mispredicted: Sequence[Choice]) -> list[str]:
         """Return a sentence on why the runs of these choices contradict the prediction, if a cause is known."""
@@ -145,18 +143,18 @@ class Predictor:
         gradient_ratio, *_ = self._model_facts
         cause = next(self._find_misfits(mispredicted), PLATEAU if gradient_ratio > MAX_MISFIT else "")
         # Only a map has the predicted times in its short answer, which is where warnings go.
-        opening = "Warning: the" if self._experiment.plan.is_map else "The"
+        opening = "Warning: the" if self._entrant.plan.is_map else "The"
         return [f"{opening} prediction is unreliable here, since {cause}"] if cause else []
 
     def _find_misfits(self, chosen: Sequence[Choice]) -> Iterator[str]:
         """Yield the known signs that the model does not describe the runs of these choices."""
-        experiment, task = self._experiment, self._experiment.task
+        entrant, task = self._entrant, self._entrant.task
         gradient_ratio, mean_curvature, worker_curvature = self._model_facts
         if gradient_ratio < 1 / MAX_MISFIT:
             yield f"the problem is far from quadratic: its start is over {MAX_MISFIT} times as steep as its model"
-        if experiment.messages and task.problem.d > MOST_DIMENSIONS and any(map(self._is_roughly_modelled, chosen)):
+        if entrant.messages and task.problem.d > MOST_DIMENSIONS and any(map(self._is_roughly_modelled, chosen)):
             yield (
-                f"on a large problem the model of {experiment.messages.description} can be several times too fast; "
+                f"on a large problem the model of {entrant.messages.description} can be several times too fast; "
                 "that of the compressor randk is reliable"
             )
         local_gammas = [self(choice).gamma for choice in chosen if self._steps_per_round(choice) > 1]
@@ -170,18 +168,18 @@ class Predictor:
     @cached_property
     def _model_facts(self) -> list[float]:
         """The model's first gradient over the problem's, and the largest curvatures of the mean and of any worker."""
-        experiment, task = self._experiment, self._experiment.task
+        entrant, task = self._entrant, self._entrant.task
 
         def measure_model() -> list[float]:
             model = self._model
             gradient_ratio = math.hypot(*(model.curvatures * model.start)) / math.sqrt(task.values["G0"])
             return [gradient_ratio, float(model.curvatures[-1]), model.steepest]
 
-        return experiment.cache.get(experiment.runner.cache_key("model", task), measure_model)
+        return entrant.cache.get(entrant.runner.cache_key("model", task), measure_model)
 
     def list_warnings(self, chosen: Sequence[Choice]) -> Iterator[str]:
         """Yield warnings for a prediction that no run tests."""
-        name = self._experiment.entry.title
+        name = self._entrant.entry.title
         gradient_ratio, *_ = self._model_facts
         if gradient_ratio > MAX_MISFIT:
             yield f"Warning: {PLATEAU}, so runs may be much slower"
@@ -191,29 +189,29 @@ class Predictor:
             yield f"Warning: {name} is predicted to end after a few rounds, and the model may miss such a run widely"
 
     def _steps_per_round(self, choice: Choice) -> int:
-        return self._experiment.runner.steps_per_round(self._experiment.complete(choice))
+        return self._entrant.runner.steps_per_round(self._entrant.complete(choice))
 
     def _is_roughly_modelled(self, choice: Choice) -> bool:
         """Return whether this choice has a compressor whose effect the model only approximates."""
-        experiment = self._experiment
-        compressor = experiment.runner.compressor(experiment.task, experiment.complete(choice))
-        if compressor is None or "compress" not in experiment.entry.operations:
+        entrant = self._entrant
+        compressor = entrant.runner.compressor(entrant.task, entrant.complete(choice))
+        if compressor is None or "compress" not in entrant.entry.operations:
             return False
-        return is_roughly_modelled(compressor, experiment.task.problem.d)
+        return is_roughly_modelled(compressor, entrant.task.problem.d)
 
     @cached_property
     def _model(self) -> QuadraticModel:
-        if self._experiment.task.allocates:
+        if self._entrant.task.allocates:
             raise Unsupported("the quadratic model lies around a common minimiser, which an allocation does not seek")
-        return _get_model(self._experiment.task)
+        return _get_model(self._entrant.task)
 
     def _solve_model(self, choice: Choice, near: float | None) -> list[float] | str:
         """Return the best step size and its steps, or the reason for none.
 
         The search begins ``near`` this step size.
         """
-        experiment, runner, task = self._experiment, self._experiment.runner, self._experiment.task
-        settings, eps = experiment.complete(choice), runner.eps(task)
+        entrant, runner, task = self._entrant, self._entrant.runner, self._entrant.task
+        settings, eps = entrant.complete(choice), runner.eps(task)
 
         def solve() -> list[float] | str:
             try:
@@ -223,11 +221,11 @@ class Predictor:
                     hyper_parameters(settings),
                     compressor=runner.compressor(task, settings),
                     measure=runner.measure_name,
-                    **experiment.plan.worker_options(experiment.entry),  # type: ignore[arg-type]
+                    **entrant.plan.worker_options(entrant.entry),  # type: ignore[arg-type]
                 )
                 gamma, steps = forecast.best(eps, near)
             except Unsupported as why:
                 return str(why).rstrip(".")
             return [gamma, round_up_to_rounds(steps, runner.steps_per_round(settings))]
 
-        return experiment.cache.get(runner.cache_key("predicted", task, settings, eps, near), solve)
+        return entrant.cache.get(runner.cache_key("predicted", task, settings, eps, near), solve)

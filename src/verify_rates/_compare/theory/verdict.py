@@ -21,12 +21,12 @@ from pathlib import Path
 from typing import NamedTuple, cast
 
 from verify_rates._compare.answer.result import Outcome
-from verify_rates._compare.question.settings import Choice, without_batches
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.hard_tasks import HARD_TARGETS, make_hard_task
 from verify_rates._compare.theory.worst_case import WorstCase
+from verify_rates._pricing.settings import Choice, without_batches
 from verify_rates._support.lazy_imports import later
-from verify_rates.checks.reports._notes import counted
+from verify_rates._support.lists import counted
 from verify_rates.theory._lyapunov.stored import stored_theorems
 
 with later():
@@ -63,24 +63,24 @@ def verdict_by_search(bounded: BoundedMethod) -> Verdict:
 
     It needs no tuned run, and is the same on every problem.
     """
-    experiment, question = bounded.experiment, verdict_key(bounded)
+    entrant, question = bounded.entrant, verdict_key(bounded)
     stored = _load_stored().get(question) if has_stored_theorem(bounded) else None
-    found = stored or experiment.cache.get_in_turn(["verdict", question], partial(search_counterexample, bounded))
+    found = stored or entrant.cache.get_in_turn(["verdict", question], partial(search_counterexample, bounded))
     outcome, sentence, evidence = deepcopy(found)
     return Verdict(Outcome(str(outcome)), str(sentence), cast(dict[str, object], evidence))
 
 
 def search_counterexample(bounded: BoundedMethod) -> list[object]:
     """Search anew, and return the verdict as data."""
-    entry, formula = bounded.experiment.entry, bounded.formula
+    entry, formula = bounded.entrant.entry, bounded.formula
     assert formula is not None
-    finding = examine(entry.method, formula, bounded.hyper, **bounded.experiment.plan.worker_options(entry))  # type: ignore[arg-type]
+    finding = examine(entry.method, formula, bounded.hyper, **bounded.entrant.plan.worker_options(entry))  # type: ignore[arg-type]
     return [str(finding.outcome), finding.sentence, finding.to_data()]
 
 
 def verdict_key(bounded: BoundedMethod) -> str:
     """Return a text with all that the search depends on, beside the method's step."""
-    experiment, formula = bounded.experiment, bounded.formula
+    entrant, formula = bounded.entrant, bounded.formula
     assert formula is not None
     parameters = [sorted(values.items()) for values in (bounded.hyper, formula.hyper, formula.numbers)]
     stated = [
@@ -91,15 +91,15 @@ def verdict_key(bounded: BoundedMethod) -> str:
         formula.first,
     ]
     stated += sorted(map(str, formula.conditions))
-    kinds = [formula.has_constants, formula.unbiased, experiment.plan.sampled is not None]
+    kinds = [formula.has_constants, formula.unbiased, entrant.plan.sampled is not None]
     claim_parts = [formula.claim.id, formula.claim.setting, formula.claim.domain] if formula.claim else []
-    return str([experiment.entry.method.name, *stated, *parameters, *kinds, *claim_parts])
+    return str([entrant.entry.method.name, *stated, *parameters, *kinds, *claim_parts])
 
 
 def has_stored_theorem(bounded: BoundedMethod) -> bool:
     """Return whether the bound is one of the catalogue's theorems, and the method is the catalogue's own."""
-    method, theorem = bounded.experiment.entry.method, bounded.formula and bounded.formula.theorem
-    kind = "strong" if bounded.experiment.task.convex else "nonconvex"
+    method, theorem = bounded.entrant.entry.method, bounded.formula and bounded.formula.theorem
+    kind = "strong" if bounded.entrant.task.convex else "nonconvex"
     is_built_in = method.program.ours
     return is_built_in and any(theorem is stored for stored in stored_theorems(method, kind))
 
@@ -128,7 +128,7 @@ def _verdict_by_samples(bounded: BoundedMethod, worst_case: WorstCase, why_not_s
 
 def _test_on_hard_function(bounded: BoundedMethod, worst_case: WorstCase, noise: float) -> None:
     """Hold runs against the bound, with this much noise and heterogeneity.  The tester records what they find."""
-    tester, task = bounded.tester, bounded.experiment.task
+    tester, task = bounded.tester, bounded.entrant.task
     n, d = task.problem.n, task.problem.d
     heterogeneity = noise if n > 1 else 0
     hard = make_hard_task(task.convex, HARD_TARGETS[task.convex], n=n, d=d, noise=noise, heterogeneity=heterogeneity)
@@ -148,7 +148,7 @@ def _tested_choices(bounded: BoundedMethod, worst_case: WorstCase) -> list[Choic
     """Return a mild and a harsh choice for a formula, and one that is proved for a rate."""
     if bounded.formula is None:
         return list(worst_case.promised)[:1]
-    choices = worst_case.allowed_values(bounded.search_space(bounded.experiment.plan.axes[0].links[0]).values)
+    choices = worst_case.allowed_values(bounded.search_space(bounded.entrant.plan.axes[0].links[0]).values)
     mildest = Choice({name: values[0] for name, values in choices.items()})
     harsh = Choice({name: values[min(HARSH_INDEX, len(values) - 1)] for name, values in choices.items()})
     return list(dict.fromkeys([mildest, harsh]))

@@ -8,14 +8,14 @@ from typing import NamedTuple
 
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.text import upper_edge
-from verify_rates._compare.number_formats import format_range
 from verify_rates._pages.claim_markdown import prose
 from verify_rates._pages.experiment.calls import with_bound
 from verify_rates._pages.experiment.gains import remarks_of, rough
 from verify_rates._pages.experiment.stored_results import BoundCurve, Stored
+from verify_rates._pricing.number_formats import format_range
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
-from verify_rates.theory._experiment import Contender, Experiment
+from verify_rates.theory._experiment import Contender, PaperExperiment
 from verify_rates.theory.claims import Claim, claims
 from verify_rates.theory.sources import Reading
 
@@ -73,7 +73,7 @@ def on_hard_functions(study: Study) -> Hard | None:
     return Hard(of_runs, is_tuned=False) if any(map(math.isfinite, of_runs)) else None
 
 
-def about_the_bounds(experiment: Experiment, stored: Stored) -> str:
+def about_the_bounds(experiment: PaperExperiment, stored: Stored) -> str:
     """As Markdown, with a paragraph for our bound and one for the paper's."""
     ours = [_over_steps(stored.curve)] if stored.curve else []
     if contender := experiment.our_bound:

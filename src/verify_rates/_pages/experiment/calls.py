@@ -6,13 +6,13 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 
 from verify_rates.errors import UsageError
-from verify_rates.theory._experiment import Argument, Asked, Contender, Experiment, Race, Value
+from verify_rates.theory._experiment import Argument, Asked, Contender, PaperExperiment, Race, Value
 
 LINK = {"latency": "1ms", "bandwidth": "10Gbit/s"}  # unless a race gives or varies them
 GIVEN_BATCH: Asked = {"accumulate": 1}
 
 
-def calls_of(experiment: Experiment) -> dict[str, Asked]:
+def calls_of(experiment: PaperExperiment) -> dict[str, Asked]:
     """By their commands."""
     calls = [call for race in experiment.races for call in _calls_of_race(race)]
     calls += [with_bound(one) for one in (experiment.our_bound, experiment.papers_bound) if one]

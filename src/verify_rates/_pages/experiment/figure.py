@@ -16,14 +16,14 @@ from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.answer.text import upper_edge
-from verify_rates._compare.number_formats import format_quantity
 from verify_rates._pages.experiment.bounds import label_of, on_hard_functions, papers_claim, study_of
 from verify_rates._pages.experiment.calls import with_bound
 from verify_rates._pages.experiment.gains import Gain, Raced, value_shown
 from verify_rates._pages.experiment.opening_race import in_order
 from verify_rates._pages.experiment.stored_results import BoundCurve, Stored
 from verify_rates._plots.canvas import new_figure
-from verify_rates.theory._experiment import Contender, Experiment
+from verify_rates._pricing.number_formats import format_quantity
+from verify_rates.theory._experiment import Contender, PaperExperiment
 
 DPI = 110
 WIDTH, HEIGHT = 4.4, 4.3  # of a panel, in inches
@@ -40,11 +40,11 @@ FEW_DECADES = 100  # an axis whose ends have a smaller ratio is also labelled be
 Look = tuple[str, str]  # a colour and a marker
 
 
-def draw_experiment(slug: str, experiment: Experiment, path: Path) -> None:
+def draw_experiment(slug: str, experiment: PaperExperiment, path: Path) -> None:
     figure_of(slug, experiment).savefig(path, dpi=DPI)
 
 
-def figure_of(slug: str, experiment: Experiment) -> Figure:
+def figure_of(slug: str, experiment: PaperExperiment) -> Figure:
     stored = Stored(slug)
     races = in_order(experiment)
     titles = dict.fromkeys(one.title for race in races for one in race.contenders)
@@ -115,7 +115,7 @@ def _over_steps(curve: BoundCurve, axes: Axes) -> None:
     axes.set(xscale="log", xlabel="steps", ylabel=curve.measure, title="Runs on a task with known constants")
 
 
-def _bounds_by_runs(experiment: Experiment) -> list[list[Contender]]:
+def _bounds_by_runs(experiment: PaperExperiment) -> list[list[Contender]]:
     """Two bounds share a panel if they are about the same runs."""
     groups: dict[str, list[Contender]] = {}
     for contender in filter(None, (experiment.our_bound, experiment.papers_bound)):
@@ -124,7 +124,7 @@ def _bounds_by_runs(experiment: Experiment) -> list[list[Contender]]:
     return list(groups.values())
 
 
-def _bounds(group: Sequence[Contender], experiment: Experiment, stored: Stored, axes: Axes) -> None:
+def _bounds(group: Sequence[Contender], experiment: PaperExperiment, stored: Stored, axes: Axes) -> None:
     result = stored.comparison(with_bound(group[0]))
     places = np.arange(len(result.values))[:: 1 if result.axis == "latency" else -1]
     for contender in group:

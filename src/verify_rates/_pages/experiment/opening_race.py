@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from verify_rates.errors import UsageError
-from verify_rates.theory._experiment import Experiment, Race
+from verify_rates.theory._experiment import PaperExperiment, Race
 
 RULE = """\
 The first comparison of a paper is chosen by one rule, which looks at no result.
@@ -21,7 +21,7 @@ def is_on_language(race: Race) -> bool:
     return str(race.asked["problem"]).partition("(")[0] == "language"
 
 
-def in_order(experiment: Experiment) -> list[Race]:
+def in_order(experiment: PaperExperiment) -> list[Race]:
     """The races on the model that the rule names come first."""
     wants_language = bool(_why_language(experiment))
     races = sorted(experiment.races, key=lambda race: is_on_language(race) != wants_language)
@@ -30,14 +30,14 @@ def in_order(experiment: Experiment) -> list[Race]:
     return races
 
 
-def why_first(experiment: Experiment) -> str:
+def why_first(experiment: PaperExperiment) -> str:
     """The case of the rule, as a clause."""
     if experiment.own_task:
         return f"the claim needs {experiment.own_task}"
     return _why_language(experiment) or "the method does not keep the largest entries, and no baseline is Adam"
 
 
-def _why_language(experiment: Experiment) -> str:
+def _why_language(experiment: PaperExperiment) -> str:
     """Empty if the page opens with another model."""
     if experiment.own_task:
         return ""

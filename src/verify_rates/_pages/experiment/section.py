@@ -5,7 +5,6 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
-from verify_rates._compare.number_formats import format_duration, format_number, format_settings
 from verify_rates._pages.claim_markdown import folded, prose
 from verify_rates._pages.experiment.bounds import about_the_bounds
 from verify_rates._pages.experiment.calls import calls_of
@@ -14,8 +13,9 @@ from verify_rates._pages.experiment.gains import Gain, Raced, Time, remarks_of, 
 from verify_rates._pages.experiment.map import about_the_map
 from verify_rates._pages.experiment.opening_race import in_order, why_first
 from verify_rates._pages.experiment.stored_results import Stored
+from verify_rates._pricing.number_formats import format_duration, format_number, format_settings
 from verify_rates._support.lists import join_with_and
-from verify_rates.theory._experiment import Experiment, Race
+from verify_rates.theory._experiment import PaperExperiment, Race
 
 GAIN = (
     "A gain is the rival's time divided by that of the paper's method, with its interval over fresh seeds. "
@@ -34,7 +34,7 @@ def figure_name(slug: str) -> str:
     return f"{slug}.seconds.png"
 
 
-def section(slug: str, experiment: Experiment) -> str:
+def section(slug: str, experiment: PaperExperiment) -> str:
     stored = Stored(slug)
     races = [Raced(race, stored) for race in in_order(experiment)]
     commands = "\n".join(calls_of(experiment))

@@ -16,7 +16,6 @@ from verify_rates._compare.answer import map_text
 from verify_rates._compare.answer.figure_warnings import list_figure_warnings
 from verify_rates._compare.answer.panels import Map, Panel, Source, format_tick, panels_of
 from verify_rates._compare.answer.races import Split
-from verify_rates._compare.number_formats import YEAR, format_number, format_range
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.compare_seconds import (
@@ -26,6 +25,7 @@ from verify_rates._plots.compare_seconds import (
     problem_in_words,
     warn_below,
 )
+from verify_rates._pricing.number_formats import YEAR, format_number, format_range
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import found
 

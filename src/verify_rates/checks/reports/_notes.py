@@ -6,6 +6,7 @@ import math
 import re
 from collections.abc import Iterator, Sequence
 
+from verify_rates._support.lists import counted
 from verify_rates.checks._base.ambiguous_symbols import without_start
 from verify_rates.checks._base.verdicts import DIVERGENCE, MOSTLY_UNTESTED, PART, PASSES, State, Verdict
 from verify_rates.checks.reports._attribution import Standing, amounts_to, is_ours, standing
@@ -32,15 +33,6 @@ TAKEN = {
 
 def _ids(results: Sequence[Result]) -> str:
     return ", ".join(result.claim.id for result in results)
-
-
-def counted(number: int, noun: str) -> str:
-    """A number with its noun.
-
-    >>> counted(1, "claim"), counted(2, "claim")
-    ('1 claim', '2 claims')
-    """
-    return f"1 {noun}" if number == 1 else f"{number} {noun}s"
 
 
 def on_refutations(results: Sequence[Result]) -> Iterator[str]:

@@ -18,8 +18,8 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
 
-from verify_rates._compare.number_formats import format_duration, format_percent, format_quantity
-from verify_rates._compare.question.axes import Link, Range
+from verify_rates._pricing.axes import Link, Range
+from verify_rates._pricing.number_formats import format_duration, format_percent, format_quantity
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import UsageError
 from verify_rates.solvers._data_paths import without_options

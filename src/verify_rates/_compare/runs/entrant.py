@@ -1,6 +1,6 @@
-"""An experiment is one method on one problem.  This file sets up its runs, its costs and its search space.
+"""An entrant is one method on one problem.  This file sets up its runs, its costs and its search space.
 
-An ``Experiment`` joins the method as the user has written it (``entry``), the problem with its target (``task``), and
+An ``Entrant`` joins the method as the user has written it (``entry``), the problem with its target (``task``), and
 the networks and all other options (``plan``).  Its ``runner`` counts the steps to the target, and its ``costs`` turn
 steps into seconds.  ``search_space`` has all choices of the tuned settings on one network, such as H and the
 compression ratio delta.
@@ -11,18 +11,22 @@ computes and sends.
 
 from __future__ import annotations
 
-import math
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 
 import numpy as np
 
-from verify_rates._compare.question.axes import Axis, Link
-from verify_rates._compare.question.entries import DELAY, Entry, read_entry
-from verify_rates._compare.question.messages import Messages, choose_compressor
+from verify_rates._compare.question.entries import DELAY, Entry, choose_compressor, read_entry
 from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.settings import (
+from verify_rates._compare.question.task import Task
+from verify_rates._compare.runs.asynchronous_costs import AsynchronousCosts
+from verify_rates._compare.runs.runner import Runner
+from verify_rates._compare.runs.search_space import SearchSpace
+from verify_rates._pricing.axes import Axis, Link
+from verify_rates._pricing.costs import Costs
+from verify_rates._pricing.messages import Messages
+from verify_rates._pricing.settings import (
     BUFFER,
     DELTA,
     POWERS_OF_TWO,
@@ -33,28 +37,21 @@ from verify_rates._compare.question.settings import (
     buffer_setting,
     delta_setting,
 )
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.asynchronous_costs import AsynchronousCosts
-from verify_rates._compare.runs.costs import Costs
-from verify_rates._compare.runs.runner import Runner
-from verify_rates._compare.runs.search_space import SearchSpace
-from verify_rates._compare.runs.trace_costs import TraceCosts
+from verify_rates._pricing.trace_costs import TraceCosts
+from verify_rates._pricing.workload import STOCHASTIC_OPERATIONS, batches_of_gradient, format_model_size
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.problems._gradient_accumulation import is_noisy, most_samples
+from verify_rates.problems._gradient_accumulation import is_noisy
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._models import method_on
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import Method, _BuiltIn, get_method
-from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
 
-DEFAULT_COMPUTE, DEFAULT_SIZE = "10ms", "50MB"  # of a batch, and of the timed model
 SGD = _BuiltIn("gd")
-STOCHASTIC_OPERATIONS = frozenset({"grad", "grad_pair", "uneven_grad"})
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
 # A choice within this factor of the best on some network may be the best between two networks.
 NEAR_BEST = 1.6
@@ -62,7 +59,7 @@ SHORTER = 0.95  # a delta is worth trying if it cuts the bits of a step to this 
 
 
 @dataclass(frozen=True)
-class Experiment:
+class Entrant:
     """One method on one task.
 
     ``messages`` is its compressor, if it compresses.  ``sgd_cache`` has the runs of SGD, which all methods share.
@@ -79,15 +76,15 @@ class Experiment:
     link: Link | None = None
 
     @classmethod
-    def of(cls, entry: Entry, task: Task, plan: Plan, cache: Kept | None = None) -> Experiment:
+    def of(cls, entry: Entry, task: Task, plan: Plan, cache: Kept | None = None) -> Entrant:
         return cls(entry, task, plan, cache or Kept(), choose_compressor(entry, task.problem))
 
-    def __reduce__(self) -> tuple[type[Experiment], tuple[object, ...]]:
+    def __reduce__(self) -> tuple[type[Entrant], tuple[object, ...]]:
         """Pickle the fields alone, so that another process gets none of the cached properties."""
-        return Experiment, (self.entry, self.task, self.plan, self.cache, self.messages, self.sgd_cache, self.link)
+        return Entrant, (self.entry, self.task, self.plan, self.cache, self.messages, self.sgd_cache, self.link)
 
-    def on_link(self, link: Link) -> Experiment:
-        """Return the experiment whose runs hold on this network.  Only for an asynchronous method is it another one."""
+    def on_link(self, link: Link) -> Entrant:
+        """Return the entrant whose runs hold on this network.  Only for an asynchronous method is it another one."""
         if not self.entry.is_asynchronous or link == (self.link or self.plan.links[0]):
             return self
         if link not in self._by_link:
@@ -95,7 +92,7 @@ class Experiment:
         return self._by_link[link]
 
     @cached_property
-    def _by_link(self) -> dict[Link, Experiment]:
+    def _by_link(self) -> dict[Link, Entrant]:
         return {}
 
     @property
@@ -103,9 +100,9 @@ class Experiment:
         return self.entry.method is get_method(SGD)
 
     @cached_property
-    def sgd(self) -> Experiment:
+    def sgd(self) -> Entrant:
         """SGD on the same task."""
-        return Experiment.of(read_entry(SGD), self.task, self.plan, self.sgd_cache)
+        return Entrant.of(read_entry(SGD), self.task, self.plan, self.sgd_cache)
 
     @cached_property
     def runner(self) -> Runner:
@@ -271,24 +268,3 @@ class Experiment:
         limit = SHORTER * space.seconds_per_step(space.mildest)
         useful = [delta for delta in smaller if space.seconds_per_step(space.mildest | {DELTA: delta}) < limit]
         return delta_setting([largest, *useful])
-
-
-def batches_of_gradient(problem: Oracle, operations: Collection[str]) -> float:
-    """Return the cost of one gradient in batches, for a step with these operations."""
-    batch = getattr(problem, "batch", None)
-    if not batch or "full_grad" not in operations or STOCHASTIC_OPERATIONS.intersection(operations):
-        return 1.0
-    samples = most_samples(problem)
-    return max(1.0, samples / batch) if samples < np.inf else 1.0
-
-
-def default_size(problem: Oracle) -> str:
-    """Return the size of the user's own model, or else the default: a built-in problem only stands for a larger one."""
-    bits = getattr(problem, "model_bits", None)
-    return format_model_size(problem.d, 2 ** round(math.log2(bits / problem.d / 8))) if bits else DEFAULT_SIZE
-
-
-def format_model_size(entries: int, number_bytes: int) -> str:
-    """Write the size as a time line reads it: the entries, a colon, and the type of a number."""
-    dtype = next(name for name, width in units.DTYPES.items() if width == number_bytes)
-    return f"{entries}:{dtype}"

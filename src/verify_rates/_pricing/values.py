@@ -12,7 +12,7 @@ from verify_rates._arguments.values import number
 from verify_rates.errors import UsageError, real
 from verify_rates.solvers._value_lists import read_list
 
-MAX_WAIT = 400_000  # steps until the first exchange arrives; no run of a comparison is longer
+MAX_STEPS = 400_000  # to the accuracy, in one run of a comparison
 
 
 def as_list(given: object) -> list:
@@ -45,8 +45,8 @@ def as_numbers(given: object, name: str) -> tuple[float, ...]:
 
 def require_an_exchange(label: str, local_steps: float, delay: float) -> None:
     """Refuse a round or a delay so long that no run would see an exchange arrive."""
-    if local_steps * (1 + delay) > MAX_WAIT:
+    if local_steps * (1 + delay) > MAX_STEPS:
         raise UsageError(
-            f"{label} completes no communication round within the {MAX_WAIT:,} steps of a run; "
+            f"{label} completes no communication round within the {MAX_STEPS:,} steps of a run; "
             "take fewer local steps or a shorter delay."
         )

@@ -11,16 +11,15 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, replace
 
-from verify_rates._compare.question.entries import Entry
 from verify_rates.solvers._models import compressor_on
 from verify_rates.solvers._specs import split_spec
-from verify_rates.solvers._tensors import Shapes, shapes_of
+from verify_rates.solvers._tensors import Shapes
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors._by_tensor import InTiles
 from verify_rates.solvers.compressors.blocks import BlockTopK, SampledTopK
 from verify_rates.solvers.compressors.common import RandK, TopK
-from verify_rates.solvers.oracle import Compressor, Oracle
+from verify_rates.solvers.oracle import Compressor
 
 Sparsifier = TopK | RandK | BlockTopK | SampledTopK
 SPARSIFIERS = ("topk", "randk", "block_topk", "dct_topk", "sampled_topk")
@@ -163,12 +162,3 @@ class Messages:
 
     def _flat_block_size(self, d: int) -> int:
         return self.compressor.size(d) if isinstance(self.compressor, BlockTopK) else d
-
-
-def choose_compressor(entry: Entry, problem: Oracle) -> Messages | None:
-    """Return the user's compressor, or else the method's own, or else top-k; None if the method does not compress."""
-    if not entry.compresses:
-        return None
-    is_mask = "masked" in entry.operations
-    given = entry.compressor or entry.method.compressor or (MASK if is_mask else CONTRACTIVE)
-    return Messages.of(given, problem.d, is_mask, shapes_of(problem))

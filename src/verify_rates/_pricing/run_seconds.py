@@ -12,16 +12,16 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._compare.number_formats import format_number, format_quantity
-from verify_rates._compare.question.axes import BANDWIDTH, LATENCY, Link
-from verify_rates._compare.question.bandwidth_trace import STARTS, read_recording, require_fixed_speeds
-from verify_rates._compare.question.messages import Messages
-from verify_rates._compare.question.settings import Choice
-from verify_rates._compare.question.speeds import Speeds, read_speeds
-from verify_rates._compare.runs.costs import describe_exchange
-from verify_rates._compare.runs.experiment import DEFAULT_COMPUTE, batches_of_gradient
-from verify_rates._compare.runs.trace_costs import TraceCosts
-from verify_rates.checks.reports._notes import counted
+from verify_rates._pricing.axes import BANDWIDTH, LATENCY, Link
+from verify_rates._pricing.bandwidth_trace import STARTS, read_recording, require_fixed_speeds
+from verify_rates._pricing.costs import describe_exchange
+from verify_rates._pricing.messages import Messages
+from verify_rates._pricing.number_formats import format_number, format_quantity
+from verify_rates._pricing.settings import Choice
+from verify_rates._pricing.speeds import Speeds, read_speeds
+from verify_rates._pricing.trace_costs import TraceCosts
+from verify_rates._pricing.workload import DEFAULT_COMPUTE, batches_of_gradient
+from verify_rates._support.lists import counted
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._step_inspection import every_word

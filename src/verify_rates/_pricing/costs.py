@@ -22,8 +22,8 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._compare.question.axes import Link
-from verify_rates._compare.question.settings import (
+from verify_rates._pricing.axes import Link
+from verify_rates._pricing.settings import (
     DELTA,
     Choice,
     Settings,

@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._compare.question.values import as_list, as_number
+from verify_rates._pricing.values import as_list, as_number
 from verify_rates.errors import UsageError
 from verify_rates.solvers._value_lists import read_list
 from verify_rates.theory._measurements.nonlinear_links import BentBandwidth

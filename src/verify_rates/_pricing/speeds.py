@@ -11,8 +11,8 @@ import math
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from verify_rates._compare.number_formats import format_quantity
-from verify_rates._compare.question.values import as_list, as_number
+from verify_rates._pricing.number_formats import format_quantity
+from verify_rates._pricing.values import as_list, as_number
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
 from verify_rates.solvers._value_lists import split_list

@@ -8,10 +8,10 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from functools import cached_property
 
-from verify_rates._compare.number_formats import format_number, format_percent
-from verify_rates._compare.runs.run_seconds import RunClock
 from verify_rates._guarantees.curves import Guarantee
 from verify_rates._guarantees.verdict import describe_task, name_runs
+from verify_rates._pricing.number_formats import format_number, format_percent
+from verify_rates._pricing.run_seconds import RunClock
 from verify_rates._runs import repeated
 from verify_rates._support.screen import Table, in_columns, paragraphs
 from verify_rates.errors import UsageError

@@ -17,11 +17,11 @@ from collections.abc import Callable, Iterator
 
 import numpy as np
 
-from verify_rates._compare.question.axes import Link
-from verify_rates._compare.question.bandwidth_trace import Recording
-from verify_rates._compare.question.settings import Choice, Settings, batches_of
-from verify_rates._compare.runs.costs import Costs
-from verify_rates._compare.runs.runner import MAX_STEPS
+from verify_rates._pricing.axes import Link
+from verify_rates._pricing.bandwidth_trace import Recording
+from verify_rates._pricing.costs import Costs
+from verify_rates._pricing.settings import Choice, Settings, batches_of
+from verify_rates._pricing.values import MAX_STEPS
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method

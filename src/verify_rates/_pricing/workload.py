@@ -1,0 +1,36 @@
+"""What a problem stands for on a network: the size of the timed model, and the batches that a gradient takes."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection
+
+import numpy as np
+
+from verify_rates.problems._gradient_accumulation import most_samples
+from verify_rates.solvers.oracle import Oracle
+from verify_rates.theory._notation import units
+
+DEFAULT_COMPUTE, DEFAULT_SIZE = "10ms", "50MB"  # of a batch, and of the timed model
+STOCHASTIC_OPERATIONS = frozenset({"grad", "grad_pair", "uneven_grad"})
+
+
+def batches_of_gradient(problem: Oracle, operations: Collection[str]) -> float:
+    """Return the cost of one gradient in batches, for a step with these operations."""
+    batch = getattr(problem, "batch", None)
+    if not batch or "full_grad" not in operations or STOCHASTIC_OPERATIONS.intersection(operations):
+        return 1.0
+    samples = most_samples(problem)
+    return max(1.0, samples / batch) if samples < np.inf else 1.0
+
+
+def default_size(problem: Oracle) -> str:
+    """Return the size of the user's own model, or else the default: a built-in problem only stands for a larger one."""
+    bits = getattr(problem, "model_bits", None)
+    return format_model_size(problem.d, 2 ** round(math.log2(bits / problem.d / 8))) if bits else DEFAULT_SIZE
+
+
+def format_model_size(entries: int, number_bytes: int) -> str:
+    """Write the size as a time line reads it: the entries, a colon, and the type of a number."""
+    dtype = next(name for name, width in units.DTYPES.items() if width == number_bytes)
+    return f"{entries}:{dtype}"
