@@ -50,7 +50,7 @@ class Sharded(Family):
     data : a name from 'list data', a file (LIBSVM, CSV, Parquet, LEAF's JSON, .npy, .npz), or a folder with a file for
         each client.  In Python also a DataFrame, a pair (samples, targets), or a list with one for each client.
     n : workers, at most the number of samples; None: one for each client of the data, or 10.
-    lam : weight of the regulariser, at least 0.
+    lam : weight of the regulariser, at least 0.  For a linear model also L/10000, where L is that of the loss alone.
     batch : samples a gradient, drawn with replacement from the worker's own; None: all.
     shards : how workers get samples: iid or homogeneous (shuffled), the non-IID label (sorted by label) or dirichlet,
         copies (everybody has all), or client; None: client if the data have enough clients, else homogeneous

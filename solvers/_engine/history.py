@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import html
 import importlib
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import TYPE_CHECKING, Any, Unpack, cast
 
 import numpy as np
 
@@ -37,7 +37,8 @@ class Setup:
     """The objects of a run.  With them it can be repeated, and its constants can be read.
 
     ``options`` are the seeds, the engine and the type of numbers.  ``standard`` names the recorded measures that are
-    the package's own.
+    the package's own.  ``records`` has the other arguments of the call, and ``experiment`` is set if it was given one.
+    A gradient takes the time of so many ``batches``.
     """
 
     method: Method
@@ -48,6 +49,9 @@ class Setup:
     x0: np.ndarray
     options: dict[str, object]
     standard: frozenset[str]
+    records: dict[str, object] = field(default_factory=dict)
+    batches: int = 1
+    experiment: views._Experiment | None = None
 
     def __post_init__(self) -> None:
         vars(self)["_kept"] = Kept.of_values(self.method, self.hyper)
@@ -55,6 +59,11 @@ class Setup:
     def as_it_ran(self) -> Setup:
         """The same with the step of that time, whatever has changed since."""
         return replace(self, method=vars(self)["_kept"].method())
+
+    def _on_network(self, network: Mapping[str, object] | None) -> Mapping[str, object] | None:
+        """The experiment's network, with these changes."""
+        own = self.experiment.network if self.experiment else None
+        return network if own is None else {**own, **(network or {})}
 
     def __deepcopy__(self, memo: object) -> Setup:
         return self
@@ -129,6 +138,20 @@ class History(Plain):
         curves = self.values[found(measure or next(iter(self.values), ""), self.values, "recorded measure")]
         record = accurate_from(curves.mean(axis=0), accuracy)
         return int(self.steps[record]) if record < len(self.steps) else None
+
+    @property
+    def experiment(self) -> views._Experiment:
+        """The :class:`verify_rates.Experiment` that repeats these runs, with all its defaults."""
+        return cast(views._Experiment, views._derived("_experiment", "_EXPERIMENT", self))
+
+    def time_to(
+        self, target: float | str | None = None, network: Mapping[str, object] | None = None
+    ) -> dict[str, float | None]:
+        """The ``simulated_steps`` and ``simulated_seconds`` to this fraction of the first error; inf if it is missed.
+
+        By default the target and the network are those of the experiment.
+        """
+        return cast(dict, views._derived("_experiment", "_TIMES", self, target, network))
 
     def assumptions(self, points: int = 8, seconds: float = 0) -> views._Table:
         """Measure L, sigma2, zeta2 and the compressor's delta along the first seed's run, which is repeated for this.

@@ -16,7 +16,7 @@ class Hyper(NamedTuple):
     Q: int = 0  # local steps while the average is under way, fewer than H
 
 
-@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="loscar", title="LOSCAR-SGD")
+@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="loscar", title="LOSCAR-SGD", compressor="randk")
 def loscar(s, w, h, t):
     """LOSCAR-SGD with equal step counts: sparse averaging on a shared mask;
     the progress made meanwhile is added to the average.

@@ -17,7 +17,9 @@ class Hyper(NamedTuple):
     overwrite: Annotated[int, range(2)] = 0  # 1: the naive merge, which drops the later progress on the mask
 
 
-@method(state=State, hyper=Hyper, rounds=lambda h: h.H, paper="loscar", title="LOSCAR-SGD, two speeds")
+@method(
+    state=State, hyper=Hyper, rounds=lambda h: h.H, paper="loscar", title="LOSCAR-SGD, two speeds", compressor="randk"
+)
 def loscar_unequal(s, w, h, t):
     """LOSCAR-SGD with fast and slow workers.  Each kind has its own numbers of steps before and after sending."""
     since_sending = t % h.H - (h.H - h.Q)

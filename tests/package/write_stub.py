@@ -8,6 +8,7 @@ import textwrap
 from pathlib import Path
 
 import verify_rates as vr
+from verify_rates._arguments.values import TAKE_EXPERIMENTS
 
 ROOT = Path(__file__).resolve().parents[2]
 STUB = ROOT / "src" / "verify_rates" / "__init__.pyi"
@@ -36,7 +37,11 @@ def definition(name, imports):
     arguments = ", ".join(argument(p, p in by_name[:1]) for p in signature.parameters.values())
     paragraph = (inspect.getdoc(function) or name).partition("\n\n")[0].replace("\\", "\\\\")
     summary = "\n    ".join(textwrap.wrap(paragraph, width=108))
-    return f'def {name}({arguments}) -> {result}:\n    """{summary}"""\n'
+    usual = f'def {name}({arguments}) -> {result}:\n    """{summary}"""\n'
+    if name not in TAKE_EXPERIMENTS:
+        return usual
+    imports.update(["from typing import overload", "from verify_rates._support.views import _Experiment"])
+    return f"@overload\n{usual}@overload\ndef {name}(method: _Experiment, **changes: object) -> {result}: ...\n"
 
 
 def text():

@@ -9,6 +9,7 @@ from typing import Any
 
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import UsageError, nearest
+from verify_rates.problems import get_problem
 from verify_rates.theory._notation.units import model_bytes, number_bytes
 from verify_rates.theory._planning import planner
 from verify_rates.theory._planning.decision import decide
@@ -72,6 +73,13 @@ def plan(method: str | None = None, **given: Any) -> Decision | planner.Plan:
     if "size" in given:
         size = given.pop("size")
         given |= {"d": math.ceil(model_bytes(size) / number_bytes(size)), "dtype_bits": 8 * number_bytes(size)}
+    if "n" in given:  # the bound of one method has the workers among its constants
+        n, letters = given.pop("n"), given.get("letters", {})
+        if letters.get("n", n) != n:
+            raise UsageError("workers and the letter n disagree; give one of them.")
+        given["letters"] = {**letters, "n": n}
+        if "problem" in given and getattr(given["problem"], "n", None) != n:
+            given["problem"] = get_problem(given["problem"], n=n)
     _require_arguments(given, OF_ONE_METHOD, "the plan of one method")
     return planner.plan(method or OF_ONE_METHOD["method"].default, **given)
 

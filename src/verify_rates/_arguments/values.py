@@ -13,6 +13,8 @@ from inspect import Parameter, Signature, signature
 from typing import TYPE_CHECKING, Any
 
 from verify_rates._arguments.read_code import asked
+from verify_rates._arguments.spellings import has_values, joined, read_delta, unpack_method
+from verify_rates._support import views
 from verify_rates._support.docstrings import with_parameters
 from verify_rates._support.ignored_warning import Default
 from verify_rates._support.lazy_imports import later
@@ -46,6 +48,8 @@ NUMBERS = ("L", "mu", "sigma2", "zeta2_star", "initial_value")  # of a class of 
 WRITTEN = {row.name: row.written for row in TABLE if row.takers} | {"initial_value": Written.NUMBER}
 _SPELLINGS = {  # what the arguments mean that the reading of texts adds
     "workers": "the number of workers; another name for ``n``.",
+    "measure": "another name for ``measures``.",
+    "network": "a dict with some of these arguments, such as the latency and the bandwidth.",
     "delta": "the compressor is contractive: ``E||C(v) - v||^2 <= (1 - delta) ||v||^2``.",
     "Delta2": "the compressor has an absolute error: ``E||C(v) - v||^2 <= Delta2``.",
     "omega": "the compressor is unbiased, with ``E||C(v) - v||^2 <= omega ||v||^2``.",
@@ -72,6 +76,7 @@ OF_THE_PROBLEM = (
     "sigma2",
     "weights",
 )  # arguments of a run that describe it
+TAKE_EXPERIMENTS = ("simulate", "rate", "timeline", "traffic")
 OVER_L = re.compile(r"((?:0|[1-9][0-9]{0,8})(?:\.[0-9]{1,15})?)/L")
 PROBLEM = ("L", "L_max", "mu", "mu_min", "n")  # letters of a problem that is run on
 
@@ -232,6 +237,10 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
 
     @wraps(function)
     def read(*args: Any, **given: Any) -> Any:
+        first = args[0] if args else given.get("method")
+        if function.__name__ in TAKE_EXPERIMENTS and isinstance(first, views._Experiment):
+            given.pop("method", None)
+            return views._derived("_guarantees", "_QUESTIONS", first, read, args[1:], given)
         if len(args) > len(positional) or set(positional[: len(args)]) & set(given):
             return function(*args, **given)  # Python says what is wrong
         given = dict(zip(positional, args, strict=False)) | given
@@ -239,6 +248,12 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             if "n" in given:
                 raise UsageError("workers and n say the same thing; give one of them.")
             given["n"] = given.pop("workers")
+        if has_values(given.get("method")) and "hyper" in parameters:
+            unpack_method(given)
+            if letters not in (over_a_class, on_a_problem):
+                read_delta(given, given.get("d"))
+        if "latency" in parameters and "network" not in parameters:
+            given = _with_network(given)
         _read_learning_rate(given)
         as_typed = given
         given = {name: float(value) if isinstance(value, Default) else value for name, value in given.items()}
@@ -246,9 +261,7 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
         for name in () if takes_any else sorted(given.keys() - parameters.keys()):
             raise UnknownArgument(str(nearest(name, signature(read).parameters, f"argument of {function.__name__}")))
         if isinstance(given.get("hyper"), Mapping):
-            given["hyper"] = hyper(
-                given["hyper"], _together(_fixed(given, "over" in parameters), known, given["hyper"])
-            )
+            given["hyper"] = read_hyper(given, known, tunes="over" in parameters)
         try:
             with shown(function.__name__):
                 answer = asked(function, given) if letters is over_a_class else function(**given)
@@ -271,6 +284,19 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
     return read
 
 
+def read_hyper(given: dict, known: dict[str, object], *, tunes: bool = False) -> dict[str, object]:
+    """Return the hyper-parameters among these arguments as numbers and schedules."""
+    return hyper(given["hyper"], _together(_fixed(given, tunes), known, given["hyper"]))
+
+
+def _with_network(given: dict[str, object]) -> dict[str, object]:
+    """Return the arguments, with the entries of a ``network`` among them."""
+    network = given.pop("network", None) or {}
+    if not isinstance(network, Mapping):
+        raise UsageError(f"network is a dict of latency, bandwidth, compute and size, not a {type(network).__name__}.")
+    return joined(network, given)
+
+
 def _read_learning_rate(given: dict[str, object]) -> None:
     """Rename ``lr`` in place, among the hyper-parameters and among the names that are tuned."""
     method = given.get("method")
@@ -289,6 +315,7 @@ def _with_spellings(own: Signature, letters: object) -> Signature:
     rest = [p for p in parameters if p.kind is Parameter.VAR_KEYWORD]
     names = ["workers"] if rest or "n" in own.parameters or letters is on_a_problem else []
     names += CLASSES if letters is over_a_class else OF_THE_PROBLEM if letters is on_a_problem else ()
+    names += ["measure"] if letters is on_a_problem else ["network"] if "latency" in own.parameters else []
     more = [Parameter(name, Parameter.KEYWORD_ONLY, default=None) for name in names if name not in own.parameters]
     return own.replace(parameters=[*parameters[: len(parameters) - len(rest)], *more, *rest])
 
@@ -479,6 +506,8 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
             "the problem comes before the hyper-parameters; write simulate(method, problem, hyper, steps=...)."
         )
     _refuse_delta(given)
+    if (measure := given.pop("measure", None)) is not None:
+        given |= joined({"measures": measure}, given)
     options = {k: given.pop(k) for k in OF_THE_PROBLEM if k in given}
     options = {k: v for k, v in options.items() if v is not None or k == "zeta2_star"}
     options |= {"zeta2_star": None} if options.get("zeta2_star") == "any" else {}
@@ -492,6 +521,8 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
         given["problem"] = "logistic" if "data" in options else "quadratic"
     if isinstance(given["problem"], (str, Mapping)) or options:
         given["problem"] = get_problem(given.get("problem"), **options)
+    if "delta" in given:
+        read_delta(given, given["problem"].d)
     if not _texts(given.get("hyper")):
         return {}
     made: Any = given.get("problem")
@@ -508,7 +539,7 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
 def _refuse_delta(given: Mapping[str, Any]) -> None:
     """A bound takes delta for a whole class of compressors, but a run needs one of them."""
     in_hyper = "method" in given and isinstance(given.get("hyper"), Mapping) and "delta" in given["hyper"]
-    if "delta" in given or (in_hyper and "delta" not in get_method(given["method"]).hyper._fields):
+    if in_hyper and "delta" not in get_method(given["method"]).hyper._fields:
         raise UnknownArgument("a run gets delta from its compressor; for a delta of 0.1, give compressor='topk:10%'.")
 
 

@@ -2,3 +2,4 @@
 
 _ASSUMPTIONS = {"History": "measured_constants.measured_assumptions"}  # _support/views.py reads it
 _TIMES = {"Guarantee": "report.times_to_target"}
+_QUESTIONS = {"Experiment": "questions.ask"}

@@ -11,6 +11,7 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, replace
 
+from verify_rates._arguments.spellings import SPARSIFIERS
 from verify_rates.solvers._models import compressor_on
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._tensors import Shapes
@@ -22,7 +23,6 @@ from verify_rates.solvers.compressors.common import RandK, TopK
 from verify_rates.solvers.oracle import Compressor
 
 Sparsifier = TopK | RandK | BlockTopK | SampledTopK
-SPARSIFIERS = ("topk", "randk", "block_topk", "dct_topk", "sampled_topk")
 CONTRACTIVE, UNBIASED, MASK = "topk", "randk(scaled=true)", "randk"  # the default of each kind
 WIDE_MODEL = 2**24  # entries, enough to resolve every delta
 NOISIER = 2  # a larger factor in 1 + omega gets a warning

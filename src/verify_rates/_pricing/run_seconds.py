@@ -20,7 +20,7 @@ from verify_rates._pricing.number_formats import format_number, format_quantity
 from verify_rates._pricing.settings import Choice
 from verify_rates._pricing.speeds import Speeds, read_speeds
 from verify_rates._pricing.trace_costs import TraceCosts
-from verify_rates._pricing.workload import DEFAULT_COMPUTE, batches_of_gradient
+from verify_rates._pricing.workload import DEFAULT_COMPUTE, batches_of_gradient, default_size
 from verify_rates._support.lists import counted
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import History, Setup
@@ -30,18 +30,28 @@ from verify_rates.solvers.compressors._by_tensor import ByTensor
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.compressors.common import Identity
 from verify_rates.solvers.method import at
+from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation import units
-from verify_rates.theory._time_complexity.step_price import INSTANT, Network
+from verify_rates.theory._time_complexity.step_price import ARGUMENTS, INSTANT, Network
 from verify_rates.theory._timeline import question
 from verify_rates.theory._timeline.exchange import table
 from verify_rates.theory._timeline.line import is_simulated, timeline
 from verify_rates.theory._timeline.stragglers import varies
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
 from verify_rates.theory._timeline.tasks.periods import SOME_STEP
+from verify_rates.theory._timeline.transports import TRANSPORTS
 from verify_rates.theory._timeline.warm_up import warm_up_of
 
 ROUNDING = 1e-9  # of a step's time; a shorter wait is none
 AS_RUN = Choice({})  # nothing is left to tune
+# The run itself has the workers, their graph and their compressor.
+NETWORK_OPTIONS = ARGUMENTS - {"n", "compressor", "topology", "sampled"} | {"trace", "gaps", "relative_bandwidth"}
+
+
+def with_defaults(network: Mapping[str, object], problem: Oracle) -> dict[str, object]:
+    """Complete a network as ``compare`` does.  A trace brings its own link."""
+    link = {} if "trace" in network else {"latency": LATENCY, "bandwidth": BANDWIDTH}
+    return {**link, "compute": DEFAULT_COMPUTE, "size": default_size(problem), **network}
 
 
 class RunClock:
@@ -73,6 +83,10 @@ class RunClock:
         self.is_asynchronous = is_simulated(self._method, self._hyper, {"sampled": self._given["sampled"]})
         if self._is_simulated and (self._recording or factors is not None):
             raise UsageError("asynchronous workers and a fair link are timed without a trace or a relative bandwidth.")
+        if self._is_simulated and setup.batches > 1:
+            if self._speeds.random:
+                raise UsageError("asynchronous workers and a fair link accumulate batches only at fixed compute times.")
+            self._given["compute"] = self._network.given["compute"]
         if self._recording:
             require_fixed_speeds(self._speeds.bandwidths, self._speeds.random)
 
@@ -82,7 +96,7 @@ class RunClock:
         if self._speeds.random:
             network = network.with_random_times(self._speeds.random, self._speeds.bandwidths)
         operations = every_word(self._method, at(self._method.hypers(**self._hyper), 0))
-        return network.with_batches(batches_of_gradient(self._setup.problem, operations))
+        return network.with_batches(self._setup.batches * batches_of_gradient(self._setup.problem, operations))
 
     @cached_property
     def _on_trace(self) -> TraceCosts:
@@ -92,6 +106,28 @@ class RunClock:
         settings = at(self._method.hypers(**self._hyper), 0)._asdict()
         del settings["gamma"]
         return TraceCosts(self._method, self._network, lambda _: settings, 1, self._recording)
+
+    def time_line_arguments(self) -> dict[str, object]:
+        """Return the arguments with which ``timeline`` gives this clock's pace."""
+        if self._recording or self._speeds.bandwidths or (self._speeds.random and self._setup.batches > 1):
+            raise Unsupported(
+                "one time line for a trace, for links of unequal speed, or for sums of random compute times; "
+                "time_to() of the runs gives their seconds"
+            )
+        given = self._given if self._is_simulated or self._speeds.random else self._network.given
+        return {"method": self._method, "hyper": self._hyper, **given}
+
+    def traffic_arguments(self) -> dict[str, object]:
+        """Return the arguments with which ``traffic`` counts the messages that this clock times."""
+        given = self._given
+        return {
+            "method": self._method,
+            "hyper": self._hyper,
+            "d": entries_of(given["size"]),
+            "dtype_bits": 8 * units.number_bytes(given["size"]),
+            "collective": given["collective"] if given.get("collective") in TRANSPORTS else None,
+            **{name: given.get(name) for name in ("n", "compressor", "topology", "sampled", "value_bits")},
+        }
 
     def seconds(self, steps: np.ndarray) -> np.ndarray:
         """Return when each of these numbers of steps is done."""
@@ -110,7 +146,7 @@ class RunClock:
         try:
             return self._network.replace(**changed).seconds_until(self._method, self._hyper, steps)
         except Unsupported:
-            if self._speeds.bandwidths or not varies(self._given["compute"]):
+            if self._speeds.bandwidths or self._setup.batches > 1 or not varies(self._given["compute"]):
                 raise
             return steps * self._simulated_pace(changed)  # stragglers, in rounds that do not repeat
 
@@ -148,13 +184,17 @@ class RunClock:
         parts = [
             *(f"{name} {format_quantity(name, getattr(link, name))}" for name in fixed),
             counted(problem.n, "worker"),
-            self._speeds.describe("batch" if getattr(problem, "stochastic", False) else "gradient"),
+            self._speeds.describe(
+                "batch" if getattr(problem, "stochastic", False) or self._setup.batches > 1 else "gradient"
+            ),
             f"model size {units.with_prefix(units.size_bytes(size), 'B')}",
         ]
         averages, *coding = describe_exchange(
             asked.get("collective"), asked.get("encode", 0), bool(self._setup.compressor)
         )
         parts += ["gossip" if self._setup.topology and "collective" not in asked else averages, *coding]
+        if self._setup.batches > 1:
+            parts.append(f"{self._setup.batches} batches a gradient")
         if self._speeds.bandwidths:
             parts.append(self._speeds.describe_links())
         if asked.get("link", "fifo") != "fifo":
@@ -162,23 +202,29 @@ class RunClock:
         if self._recording:
             parts.append(self._recording.in_words)
         yield f"Seconds are modelled: {', '.join(parts)}."
-        if not (isinstance(self._setup.compressor, Identity | None) or self._is_simulated):
-            lost = question.asked(self._method, self._hyper, **self._network.given).lost_compression()
-            yield from [f"Warning: {lost}"] if lost else []
-        if not isinstance(self._setup.compressor, TwoWay | ByTensor | None):
-            warnings = Messages(self._setup.compressor).warn_of_dimension(problem.d, entries_of(size))
-            yield from (f"{warning}." for warning in warnings)
         if self._warm_up:
             yield f"The time of a step is that after the warm-up of {counted(self._warm_up, 'step')}."
+        if (self._speeds.random or self._is_simulated) and not self.is_asynchronous:
+            yield "Steps differ in length here, so all seconds are steps times their simulated mean."
+        if self._recording:
+            yield f"Times are means over {STARTS} starts in the trace, but a step's parts are for its mean bandwidth."
+        yield from self.warnings(steps)
+
+    def warnings(self, steps: float) -> Iterator[str]:
+        """Yield the reasons to doubt the seconds of so many steps."""
+        compressor, d = self._setup.compressor, self._setup.problem.d
+        if not (isinstance(compressor, Identity | None) or self._is_simulated):
+            lost = question.asked(self._method, self._hyper, **self._network.given).lost_compression()
+            yield from [f"Warning: {lost}"] if lost else []
+        if not isinstance(compressor, TwoWay | ByTensor | None):
+            entries = entries_of(self._asked.get("size", units.FLOAT_BYTES * d))
+            yield from (f"{warning}." for warning in Messages(compressor).warn_of_dimension(d, entries))
         if self.is_asynchronous:
             yield (
                 "Warning: these runs and bounds draw the workers uniformly, but the clock takes the first to finish. "
                 "So no seconds are proved, and `compare` gives truer simulated ones."
             )
-        elif self._speeds.random or self._is_simulated:
-            yield "Steps differ in length here, so all seconds are steps times their simulated mean."
         if self._recording:
-            yield f"Times are means over {STARTS} starts in the trace, but a step's parts are for its mean bandwidth."
             yield from (f"{remark}." for remark in self._recording.remarks() if remark.startswith("Warning"))
             if steps > (limit := self._on_trace.max_simulated_steps(AS_RUN)):
                 yield f"Warning: the trace is followed for {limit:,} steps, and later ones take their mean time."

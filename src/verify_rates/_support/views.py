@@ -104,10 +104,17 @@ def _assumptions(result: object, *arguments: object) -> _Table:
     return measure(result, *arguments)
 
 
-def _times(result: object, *arguments: object) -> dict[str, float | None]:
-    """The steps and seconds to a target."""
-    count: Callable[..., dict[str, float | None]] = _viewer("_guarantees", "_TIMES", result)
-    return count(result, *arguments)
+class _Experiment:
+    """The base of ``vr.Experiment``, by which the layers below it know one."""
+
+    network: Mapping[str, object] | None
+    replace: Callable[..., _Experiment]
+
+
+def _derived(folder: str, table: str, result: object, *arguments: object) -> object:
+    """What a higher layer computes from a result, such as its time to a target."""
+    compute: Callable[..., object] = _viewer(folder, table, result)
+    return compute(result, *arguments)
 
 
 class Typeset:

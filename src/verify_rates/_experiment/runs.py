@@ -1,0 +1,110 @@
+"""From an experiment to its runs, and from runs back to their experiment."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+
+from verify_rates import _runs
+from verify_rates._arguments.values import on_a_problem, read_hyper, reads
+from verify_rates._experiment.record import Experiment
+from verify_rates._pricing.run_seconds import RunClock, with_defaults
+from verify_rates.errors import UsageError
+from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._step_inspection import every_word
+from verify_rates.solvers._word_traits import draws
+from verify_rates.solvers.compressors._two_way import TwoWay
+from verify_rates.solvers.method import at
+
+TRIAL_RATE = 1e-9  # the learning rate of a single step that only shows the settings and the initial error
+OF_THE_ENGINE = ("compressor", "topology", "sampled", "delays", "x0", "seed", "every", "until", "engine", "dtype")
+_simulate = reads(_runs.simulate, on_a_problem)
+
+
+def run(experiment: Experiment, **options: object) -> History:
+    """Make the runs.  ``options`` are arguments of ``simulate`` that change no number, such as ``jobs``."""
+    if experiment.steps is None:
+        raise UsageError("this experiment has no number of steps; give steps, or let vr.guarantee choose them.")
+    history = _simulate(
+        experiment.method,
+        experiment._problem_as_run,
+        dict(experiment.hyper),
+        steps=experiment.steps,
+        seeds=1 if experiment.seeds is None else experiment.seeds,
+        measures=experiment.measure,
+        **{name: getattr(experiment, name) for name in OF_THE_ENGINE},
+        **options,
+    )
+    setup = replace(history.setup, batches=experiment._batches, experiment=_completed(experiment, history))
+    return replace(history, setup=setup)
+
+
+def first_step(experiment: Experiment) -> History:
+    """Run one step.  That refuses wrong settings, and turns texts such as "1/L" into numbers."""
+    hyper = dict(experiment.hyper)
+    if experiment._open_rate:
+        hyper = {experiment._open_rate: TRIAL_RATE} | hyper
+    if experiment.steps:  # a value may be a formula in the number of steps
+        hyper = in_numbers(experiment, hyper)
+    return run(replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None))
+
+
+def in_numbers(experiment: Experiment, hyper: dict[str, object]) -> dict[str, object]:
+    given = {name: getattr(experiment, name) for name in ("method", "compressor", "steps")}
+    given |= {"problem": experiment._problem_as_run, "hyper": hyper}
+    return read_hyper(given, on_a_problem(given))
+
+
+def _completed(experiment: Experiment, history: History) -> Experiment:
+    """Fill in all that the runs have taken by default."""
+    network = experiment.network
+    values = experiment._method.hypers(**history.settings["hyper"])._asdict()
+    # A schedule stays a formula, which serves any number of steps.
+    values |= {name: given for name, given in experiment.hyper.items() if isinstance(values[name], list)}
+    return replace(
+        experiment,
+        hyper=values,
+        seeds=1 if experiment.seeds is None else experiment.seeds,
+        measure=experiment.measure or next(iter(history.values), None),
+        network=None if network is None else with_defaults(network, experiment._problem),
+    )._with_choices(experiment._chosen | (set() if experiment.measure else {"measure"}))
+
+
+def setup_of(history: object) -> Setup:
+    if (setup := getattr(history, "setup", None)) is None:
+        raise UsageError("give an experiment, or a history that vr.simulate has made in this process.")
+    return setup
+
+
+def experiment_of(history: History) -> Experiment:
+    """Return the experiment of these runs, also if ``simulate`` was given its parts."""
+    setup = setup_of(history)
+    if isinstance(setup.experiment, Experiment):
+        return setup.experiment
+    options: dict = {name: value for name, value in (setup.options | setup.records).items() if name != "jobs"}
+    links: dict = {"compressor": setup.compressor, "topology": setup.topology}
+    return _completed(Experiment(setup.as_it_ran().method, setup.problem, **links, **options), history)
+
+
+def clock_of_runs(history: History, network: Mapping[str, object] | None = None) -> RunClock | None:
+    """Return the clock of this network, or else of the experiment's; None without either."""
+    if not isinstance(network, Mapping | None):
+        raise UsageError(f"network is a dict of latency, bandwidth, compute and size, not a {type(network).__name__}.")
+    if history.setup is None:
+        return None
+    network = history.setup._on_network(network)
+    return None if network is None else RunClock(history.setup, network)
+
+
+def is_random(setup: Setup) -> bool:
+    """Return whether two seeds can give different runs.  A user's object draws unless it says otherwise."""
+    given = setup.compressor
+    compressors = [given.uplink, given.downlink] if isinstance(given, TwoWay) else [given] if given else []
+    words = every_word(setup.method, at(setup.method.hypers(**setup.hyper), 0))
+    return bool(
+        getattr(setup.problem, "stochastic", True)
+        or any(getattr(compressor, "random", True) for compressor in compressors)
+        or getattr(setup.topology, "random", False)
+        or any(setup.options.get(name) is not None for name in ("sampled", "delays"))
+        or any(draws(word) or word in ("stale", "operate") for word in words)
+    )

@@ -1,0 +1,90 @@
+"""The steps and seconds in which runs reach a target.  They count whole rounds, since no run can end within one."""
+
+from __future__ import annotations
+
+import logging
+import math
+from collections.abc import Mapping
+
+from verify_rates._arguments.spellings import read_target
+from verify_rates._experiment.runs import clock_of_runs, experiment_of
+from verify_rates._pricing.run_seconds import RunClock
+from verify_rates._runs import repeated
+from verify_rates._support.lazy_imports import later
+from verify_rates.solvers._engine.history import History, Setup, accurate_from
+from verify_rates.solvers._start_and_rounds import period_of
+from verify_rates.solvers.method import at
+
+with later():
+    from verify_rates.theory._quadratic.prediction.curve import arrival
+
+USUAL_TARGET = 0.1
+# A simulated time is exact up to so many rounds.  A longer one is too long by at most the share COARSE.
+EXACT_ROUNDS, COARSE = 2000, 0.05
+DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
+Times = dict[str, float | None]
+
+
+def steps_per_round(setup: Setup) -> int:
+    return period_of(setup.method, setup.method.hypers(**setup.hyper))[0]
+
+
+def share_of(history: History, target: object = None) -> float:
+    """Return the given fraction of the first error, or else that of the runs' experiment."""
+    if target is None and history.setup and history.setup.experiment:
+        target = experiment_of(history).target
+    return USUAL_TARGET if target is None else read_target(target)
+
+
+def first_error(history: History, measure: str) -> float:
+    return float(history.values[measure][:, 0].mean())
+
+
+def steps_to(history: History, measure: str, error: float) -> float:
+    """Return the steps after which the runs' mean has arrived at this error; inf if it does not."""
+    setup = history.setup and history.setup.as_it_ran()
+    if setup and setup.experiment and experiment_of(history).arrival == "first":
+        steps = arrival(history.steps, history.values[measure].mean(axis=0), error)
+        # With coins, the length of a round is its mean.
+        period = max(1, math.ceil(round(setup.method.rounds(at(setup.method.hypers(**setup.hyper), 0)), DECIMALS)))
+        return steps if math.isinf(steps) else max(1, math.ceil(steps / period)) * period
+    if setup is None or measure not in setup.standard:  # a user's own measure is not known by its name
+        reached = history.reached(error, measure)
+        return math.inf if reached is None else reached
+    return _lasting_arrival(history, setup, measure, error)
+
+
+def _lasting_arrival(history: History, setup: Setup, measure: str, error: float) -> float:
+    """Where the records lie too far apart, the first part of the runs is repeated with denser ones."""
+    last = int(history.steps[-1])
+    period = steps_per_round(setup) if steps_per_round(setup) <= last else 1
+
+    def densely(steps: int) -> History:
+        return repeated(setup, steps=steps, measure=measure, every=period * math.ceil(steps / period / EXACT_ROUNDS))
+
+    if last - last % period not in history.steps:
+        history = densely(last - last % period)
+    while True:
+        ends = history.steps % period == 0
+        steps = history.steps[ends]
+        record = accurate_from(history.values[measure][:, ends].mean(axis=0), error)
+        if record == len(steps):
+            return math.inf
+        reached = int(steps[record])
+        allowed = period if reached <= EXACT_ROUNDS * period else COARSE * reached
+        if not record or reached - steps[record - 1] <= allowed:
+            return reached
+        history = densely(reached)
+
+
+def log_warnings(clock: RunClock | None, steps: float) -> None:
+    for sentence in clock.warnings(steps) if clock else ():
+        logging.getLogger("verify_rates").warning("%s", sentence)
+
+
+def times_of_runs(history: History, target: object, network: Mapping[str, object] | None) -> Times:
+    """Do the work of ``History.time_to``."""
+    measure, clock = next(iter(history.values)), clock_of_runs(history, network)
+    steps = steps_to(history, measure, share_of(history, target) * first_error(history, measure))
+    log_warnings(clock, history.steps[-1])
+    return {"simulated_steps": steps, "simulated_seconds": clock.seconds_after(steps) if clock else None}

@@ -1,0 +1,69 @@
+"""What ``simulate``, ``rate``, ``timeline`` and ``traffic`` do with an experiment in place of a method.
+
+Each gets the public function and the further arguments of the call, which may change the experiment's values.
+"""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Callable
+
+from verify_rates._experiment.record import Experiment
+from verify_rates._experiment.runs import first_step, in_numbers, run, setup_of
+from verify_rates._guarantees.assumptions import Unmet, class_of
+from verify_rates._guarantees.claim_bounds import MEASURES
+from verify_rates._pricing.run_seconds import NETWORK_OPTIONS, RunClock, with_defaults
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._worker_weights import require_equal_workers
+
+Function = Callable[..., object]
+
+
+def ask(
+    experiment: Experiment, function: Function, arguments: tuple[object, ...], options: dict[str, object]
+) -> object:
+    if arguments:
+        raise UsageError("beside an experiment, give each further argument by its name, as steps=100.")
+    name = function.__name__
+    options = {{"n": "workers", "measures": "measure"}.get(key, key): value for key, value in options.items()}
+    settings = {one.name for one in dataclasses.fields(experiment)} | NETWORK_OPTIONS | {"lr", "delta"}
+    settings |= set(experiment._method.hyper._fields)
+    settings -= OWN_ARGUMENTS.get(name, set())
+    changes = {key: options.pop(key) for key in list(options) if key in settings}
+    return ANSWERS[name](function, experiment.replace(**changes), options)
+
+
+def _simulate(_: Function, experiment: Experiment, options: dict[str, object]) -> object:
+    return run(experiment, **options)
+
+
+def _rate(rate: Function, experiment: Experiment, options: dict[str, object]) -> object:
+    """Ask about the class of the workers' functions with a bounded variance, for which ``formula`` has theorems."""
+    setup = setup_of(first_step(experiment))
+    try:
+        require_equal_workers(setup.problem, "a proved bound")
+        # `rate` reads a schedule itself, and the class does not depend on it.
+        constant = {name: value[0] if isinstance(value, list) else value for name, value in setup.hyper.items()}
+        of_run = class_of(dataclasses.replace(setup, hyper=constant))
+    except Unmet as why:
+        raise Unsupported(f"a rate of this experiment: {why}") from None
+    asked: dict[str, object] = {**of_run.arguments, "initial_value": of_run.start or 1.0}
+    if of_run.strongly_convex and experiment.measure in MEASURES and "measure" not in experiment._chosen:
+        asked["measure"] = experiment.measure
+    return rate(setup.method, in_numbers(experiment, dict(experiment.hyper)), **asked | options)
+
+
+def _timeline(timeline: Function, experiment: Experiment, options: dict[str, object]) -> object:
+    network = with_defaults(experiment.network or {}, experiment._problem)
+    return timeline(**RunClock(setup_of(first_step(experiment)), network).time_line_arguments() | options)
+
+
+def _traffic(traffic: Function, experiment: Experiment, options: dict[str, object]) -> object:
+    """Count the bits of the timed model; without a network, those of the problem itself."""
+    network = {} if experiment.network is None else with_defaults(experiment.network, experiment._problem)
+    return traffic(**RunClock(setup_of(first_step(experiment)), network).traffic_arguments() | options)
+
+
+ANSWERS = {"simulate": _simulate, "rate": _rate, "timeline": _timeline, "traffic": _traffic}
+# These arguments keep the meaning that they have in the function.
+OWN_ARGUMENTS = {"rate": {"target", "measure", "mu"}, "timeline": {"steps"}, "traffic": {"value_bits", "shapes"}}
