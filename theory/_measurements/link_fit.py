@@ -70,6 +70,7 @@ class Fit(Told):
     doubts : reasons why the fit may be wrong.
     measured : what the times were taken to be.  ``table`` holds them converted to one transfer over one link.
     bends : whether the times bend against the bytes.  Predictions then come from the rows, not from the line.
+    ring_ranks : those of the ring that was timed, or 0.  Only ``collective="ring"`` then gives the measured times back.
     """
 
     latency: float
@@ -84,6 +85,7 @@ class Fit(Told):
     table: tuple[tuple[float, float], ...]
     measured: str = ""
     bends: bool = False
+    ring_ranks: int = 0
 
     def seconds(self, size: float) -> float:
         """The predicted time of one transfer of ``size`` bytes.
@@ -152,7 +154,7 @@ class Fit(Told):
                 rate if math.isfinite(self.bandwidth) else "bandwidth: none follows from these times",
                 f"relative residuals: {self.rms:.2%} (root mean square), {most:.2%} at most, "
                 f"{len(self.residuals)} rows",
-                f"measured: {self.measured}",
+                f"measured: {self.measured}" + ("; price it with the collective ring" if self.ring_ranks else ""),
                 *(f"doubt: {doubt}" for doubt in self.doubts),
             ]
         )
@@ -203,9 +205,10 @@ def fit(table: str | Path | ArrayLike, measured: str | None = None) -> Any:
         raise UsageError(
             f"every row has {x[0]:g} bytes; latency and bandwidth can be told apart only by rows of different size."
         )
-    latencies, passes, what = _timed(measured or "one_way")
+    latencies, passes, what, ring_ranks = _timed(measured or "one_way")
     found = _fitted(x * passes / latencies, y / latencies)
-    return replace(found, doubts=(*_no_bandwidth(found), *found.doubts, *_unheard_of(found)), measured=what)
+    doubts = (*_no_bandwidth(found), *found.doubts, *_unheard_of(found))
+    return replace(found, doubts=doubts, measured=what, ring_ranks=ring_ranks)
 
 
 def _unheard_of(link: Fit | logs.MeasuredLink) -> list[str]:
@@ -222,24 +225,26 @@ def _unheard_of(link: Fit | logs.MeasuredLink) -> list[str]:
 def _of_one_size(timings: nccl.Timings) -> logs.MeasuredLink:
     """The bandwidth at the largest size, where the rows are too few to tell latency and bandwidth apart."""
     sizes, times = _table(timings.pairs)
-    _, passes, what = _timed(timings.operation)
+    _, passes, what, ring_ranks = _timed(timings.operation)
     seconds = float(times[sizes == sizes.max()].mean())
     doubt = "the time includes the latency, so the bandwidth is a lower bound; nccl-tests -b 8 -e 1G -f 2 gives both."
-    return logs.MeasuredLink(what, bandwidth=8 * float(sizes.max()) * passes / seconds, doubts=(doubt,))
+    bandwidth = 8 * float(sizes.max()) * passes / seconds
+    return logs.MeasuredLink(what, bandwidth=bandwidth, doubts=(doubt,), ring_ranks=ring_ranks)
 
 
-def _timed(measured: str) -> tuple[int, float, str]:
+def _timed(measured: str) -> tuple[int, float, str, int]:
+    """Return its latencies, how often its bytes pass a link, its description, and its ranks if they form a ring."""
     name, _, ranks = measured.partition(":")
     name = known_name(name, nccl.TIMED, "kind of measurement")
     if name in ("one_way", "round_trip", "send_recv"):
-        return *nccl.TIMED[name](
-            2
-        ), "round trips; one way takes half" if name == "round_trip" else "one-way transfers over one link"
+        what = "round trips; one way takes half" if name == "round_trip" else "one-way transfers over one link"
+        return *nccl.TIMED[name](2), what, 0
     if not re.fullmatch(r"\d{1,7}", ranks) or int(ranks) < 2:
         raise UsageError(f"{name} needs its number of ranks, at least 2, as in {name}:8.")
     direct = name in ("all_to_all", "gather", "scatter")
     how = "direct transfers" if direct else "doubling" if name == "hypercube" else "a ring"
-    return *nccl.TIMED[name](int(ranks)), f"{name} among {ranks} ranks by {how}, converted to one link"
+    ring_ranks = 0 if direct or name == "hypercube" else int(ranks)
+    return *nccl.TIMED[name](int(ranks)), f"{name} among {ranks} ranks by {how}, converted to one link", ring_ranks
 
 
 def _of_places(links: Links) -> logs.MeasuredLink:

@@ -36,6 +36,7 @@ class MeasuredLink(Told):
     doubts: tuple[str, ...] = ()
     intervals: tuple[Interval, ...] = field(default=(), repr=False)
     places: Links | None = field(default=None, repr=False, compare=False)
+    ring_ranks: int = field(default=0, repr=False)  # as in a `Fit`
 
     def link(self) -> dict[str, float]:
         """The known values, as arguments of a time line or a plan."""

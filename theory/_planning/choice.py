@@ -17,6 +17,7 @@ from verify_rates.theory._notation.units import ModelSize
 from verify_rates.theory._time_complexity.step_price import Network, sparse_message
 
 UNREACHED = 1e300  # steps and seconds of what never reaches the target
+OPTIMUM, BEST_FOR_BOUND = "optimum", "best for the bound"  # in the data, and in print: runs may favour another choice
 COMPRESSORS = ("topk", "randk")
 Value = TypeVar("Value")
 
@@ -42,16 +43,17 @@ class Choice:
 
     def __str__(self) -> str:
         where = self.settings
+        name = BEST_FOR_BOUND if self.name == OPTIMUM else self.name
         if self.steps >= UNREACHED:
             return (
-                f"{self.name}: {where}; no number of steps is proved to reach the target (a step takes "
+                f"{name}: {where}; no number of steps is proved to reach the target (a step takes "
                 f"{self.seconds_per_step:.6g} s)"
             )
         cost = (
             f"{self.steps:.6g} step{'s' if self.steps > 1 else ''} of {self.seconds_per_step:.6g} s, "
             f"{self.seconds:.6g} s"
         )
-        return f"{self.name}: {where}; {cost}" + (f", {1 + self.regret:.3g} times the optimum's" if self.regret else "")
+        return f"{name}: {where}; {cost}" + (f", {1 + self.regret:.3g} times the best bound" if self.regret else "")
 
 
 @dataclass(frozen=True)

@@ -52,8 +52,8 @@ def plan(method: str | None = None, **given: Any) -> Decision | planner.Plan:
     Returns
     -------
     Without a method, a ``Decision``: ``utilisation.advice`` is the advice, ``answer`` the best setting on convex
-    problems, and ``options`` has all that were compared.  With a method, a ``Plan``: its ``optimum`` is the fastest
-    setting, and ``rules`` are the choices of rules of thumb.  Times are in seconds.
+    problems, and ``options`` has all that were compared.  With a method, a ``Plan``: its ``optimum`` has the best
+    bound, and ``rules`` are the choices of rules of thumb.  Times are in seconds.
 
     Examples
     --------
@@ -61,7 +61,7 @@ def plan(method: str | None = None, **given: Any) -> Decision | planner.Plan:
     >>> made = vr.plan("dd_ef_sgd", compute="200ms", latency="1s", bandwidth="100Mbit/s", size="50MB", target=1e-2,
     ...                letters={"n": 10, "L": 1, "F0": 1, "sigma2": 0.1, "zeta2_sup": 0.1})
     >>> print(made.optimum)
-    optimum: tau = 0, delta = 1; 3200 steps of 5.2 s, 16640 s
+    best for the bound: tau = 0, delta = 1; 3200 steps of 5.2 s, 16640 s
     """
     given = {name: value for name, value in given.items() if value is not None}
     if ("size" in given) == ("d" in given):

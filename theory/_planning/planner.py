@@ -31,6 +31,7 @@ from verify_rates.theory._notation.symbols import parse
 from verify_rates.theory._notation.table import LETTERS, SYMBOLS
 from verify_rates.theory._planning.accumulation import batches
 from verify_rates.theory._planning.choice import (
+    OPTIMUM,
     UNREACHED,
     Choice,
     Choices,
@@ -78,14 +79,14 @@ OBJECTIVES: dict[str, Callable[[int, float], float]] = {
 
 @dataclass(frozen=True)
 class Plan(Choices):
-    """The fastest choice over the whole grid, what rules of thumb pick, and the grid itself."""
+    """The choice with the best bound on the whole grid, what rules of thumb pick, and the grid itself."""
 
     def __str__(self) -> str:
         best = self.optimum
         lines = [
-            f"{self.method}: {best.seconds:.6g} s to the accuracy {self.target:g}, with {best.settings}",
+            f"{self.method}: a bound of {best.seconds:.6g} s to the accuracy {self.target:g}, with {best.settings}",
             f"These times follow from the bound {self.claim}; nothing was run.",
-            f"{len(self.table)} settings were compared.",
+            f"{len(self.table)} settings were compared. Runs may rank them differently, which compare shows.",
         ]
         if self.collective:
             lines.append(f"The method averages by {self.collective} among {self.letters['n']:g} workers.")
@@ -170,7 +171,7 @@ def plan(
     >>> made = plan(compute="200ms", latency="1s", bandwidth="100Mbit/s", d=12_500_000, target=1e-2,
     ...             letters={"n": 10, "L": 1, "F0": 1, "sigma2": 0.1, "zeta2_sup": 0.1})
     >>> print(made.optimum)
-    optimum: tau = 0, delta = 1; 3200 steps of 5.2 s, 16640 s
+    best for the bound: tau = 0, delta = 1; 3200 steps of 5.2 s, 16640 s
     >>> all(rule.regret >= 0 for rule in made.rules)
     True
     """
@@ -216,7 +217,7 @@ def plan(
         )
     regrets = [_with_regret(rule, best) for rule in rules]
     on_batches = _on_batches(B, {more: accumulating(rules[0], more) for more in larger}, rules[0], best)
-    optimum = replace(best, name="optimum")
+    optimum = replace(best, name=OPTIMUM)
     shown = {k: list(map(float, v)) for k, v in grid.items()}
     notes = [*[BY_ROWS] * bool(link), *_changed_defaults(grid, collective, dtype_bits), *on_batches]
     chosen = completed(method, best.hyper)
@@ -309,7 +310,7 @@ def _on_batches(given: int, seconds: Mapping[int, float], plain: Choice, best: C
         return []
     return [
         f"every line has one batch a gradient. With B = {B} accumulated batches, the synchronous, uncompressed method "
-        f"takes {seconds[B]:.6g} s, {seconds[B] / best.seconds:.3g} times the optimum's."
+        f"takes {seconds[B]:.6g} s, {seconds[B] / best.seconds:.3g} times the best bound."
     ]
 
 

@@ -132,7 +132,7 @@ class InSeconds(Plain):
 
     @property
     def rule(self) -> dict[str, str]:
-        """Settings that reach the order."""
+        """Settings that reach the order.  If terms vanish at delta = 1 or H = 1, :meth:`best` may be far faster."""
         return self._wording.rule()
 
     @property

@@ -160,12 +160,14 @@ class Wording:
             yield f"with {math('H = 1')}, which may be far faster, the terms are {others}"
         if self.order.has_cost_of_compression:
             uncompressed = math(f"{_written(factor('delta'), latex)} = 1")
-            yield f"with {uncompressed} some terms of the bound vanish, so that may be faster than this order"
+            yield f"with {uncompressed} some terms of the bound vanish, so that may be far faster than this order"
 
     def _chosen(self, latex: bool) -> str:
         texts = {name: _written(factor(name), latex) for name in ("gamma", *self.order.law.settings)}
         if self.plain:
             texts["H"] = r"H \ge 2" if latex else "H >= 2"
+        if self.order.has_cost_of_compression:
+            texts["delta"] = r"\delta \le 1/2" if latex else "delta <= 1/2"
         return listed([f"${text}$" if latex else text for text in texts.values()])
 
     def lines(self) -> Iterator[str]:

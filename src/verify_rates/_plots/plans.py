@@ -15,7 +15,7 @@ from matplotlib.ticker import EngFormatter
 from verify_rates._plots.canvas import colour_map, ink_on, new_axes, new_figure, panels, save
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import UsageError
-from verify_rates.theory._planning.choice import UNREACHED, Choices
+from verify_rates.theory._planning.choice import BEST_FOR_BOUND, UNREACHED, Choices
 from verify_rates.theory._planning.ranges import GRID
 from verify_rates.theory._planning.sensitivity import UNITS, Sensitivity
 
@@ -31,7 +31,7 @@ def plan_figure(plan: Choices, path: str | Path | None = None) -> Figure:
     least = [min(choice.seconds for choice in plan.table if choice.hyper[name] == value) for value in values]
     figure, axes = new_axes(4.5, 3)
     axes.plot(values, [v if v < UNREACHED else math.nan for v in least], marker=".", label="others at their best")
-    axes.plot(plan.optimum.hyper[name], plan.optimum.seconds, "*", markersize=12, color="C3", label="optimum")
+    axes.plot(plan.optimum.hyper[name], plan.optimum.seconds, "*", markersize=12, color="C3", label=BEST_FOR_BOUND)
     title = no_formula(f"{plan.method}, {plan.claim} at {plan.target:g}")
     axes.set(xlabel=name, ylabel="time to target by the bound (s)", yscale="log", title=title)
     axes.legend()

@@ -148,7 +148,9 @@ def test_a_method_with_coins_has_numbers_and_no_order():
 
 @pytest.mark.slow
 def test_the_order_says_that_terms_vanish_without_compression():
-    assert "with delta = 1 some terms" in str(InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK)))
+    timed = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK))
+    assert timed.best({"L": 1, "F0": 1, "sigma2": 0, "zeta2_sup": 1, "n": 4}, 1e-6).settings["delta"] == 1
+    assert "with the best gamma, delta <= 1/2 and tau" in str(timed) and "with delta = 1 some terms" in str(timed)
     assert "delta = 1" not in str(InSeconds(law_for("gd", "nonconvex"), Network(**LINK)))
 
 
