@@ -40,15 +40,15 @@ def compared(asked: Asked) -> Comparison:
     return result
 
 
-def run(slug: str, module: ModuleType, again: bool) -> None:
+def run(slug: str, module: ModuleType, again: bool, only: str = "") -> None:
     stored, calls = Stored(slug), calls_of(module.EXPERIMENT)
     for command, asked in calls.items():
-        if again or command not in stored:
+        if (again and only in command) or command not in stored:
             print(command, flush=True)
             start = time.process_time()
             stored.add_comparison(asked, compared(asked))
             print(f"  {time.process_time() - start:.1f} CPU seconds", flush=True)
-    if needs_curve(module) and (again or CURVE not in stored):
+    if needs_curve(module) and ((again and only in CURVE) or CURVE not in stored):
         stored.add_curve(bound_curve(module.PAPER.optimiser))
     stored.keep_only([*calls, CURVE] if needs_curve(module) else calls)
 
@@ -58,6 +58,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("papers", nargs="*", metavar="PAPER", help="by default all")
     parser.add_argument("--again", action="store_true", help="also the calls that are stored")
+    parser.add_argument("--only", default="", metavar="TEXT", help="with --again: the calls that contain this text")
     parser.add_argument("--figure", type=Path, help="a file for the figure of one paper")
     arguments = parser.parse_args()
     if unknown := [slug for slug in arguments.papers if slug not in known]:
@@ -65,7 +66,7 @@ if __name__ == "__main__":
     if arguments.figure and len(arguments.papers) != 1:
         parser.error("--figure draws one paper; name it.")
     for slug in arguments.papers or known:
-        run(slug, known[slug], arguments.again)
+        run(slug, known[slug], arguments.again, arguments.only)
         if arguments.papers:
             print(f"\n{section(slug, known[slug].EXPERIMENT)}\n")
         if arguments.figure:

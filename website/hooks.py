@@ -75,7 +75,7 @@ def on_page_markdown(markdown: str, page: Page, **_: object) -> str:
         markdown += f"\n\n---\n\nThis page is the notebook [{name}]({name}){{ download }}, with its stored outputs.\n"
     if uri.startswith("guides/"):
         page.meta["search"] = {"boost": GUIDE_BOOST}
-    if made_by := snapshots.read_origins().get(origin):
+    if made_by := snapshots.describe_origin(origin):
         markdown += f"\n\n<small>These results are a snapshot: {made_by}.</small>\n"
     return markdown
 

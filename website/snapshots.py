@@ -16,6 +16,7 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from verify_rates import __version__
+from verify_rates._pages.experiment.stored_results import Stored
 
 ROOT = Path(__file__).resolve().parents[1]
 RECORD = Path("docs", "snapshots.json")
@@ -38,6 +39,14 @@ def list_snapshots(root: Path = ROOT) -> set[str]:
 def read_origins(root: Path = ROOT) -> dict[str, str]:
     """Return the version, date and processor of each snapshot, by its path."""
     return json.loads((root / RECORD).read_text(encoding="utf-8"))
+
+
+def describe_origin(file: str) -> str:
+    """Say what has made a snapshot; nothing for another file.  A paper's page may show runs that are older than it."""
+    origin = read_origins().get(file, "")
+    if file.startswith("docs/papers/") and (oldest := Stored(Path(file).stem).oldest_version):
+        return f"the oldest runs are from verify-rates {oldest}, and the page is from {origin}"
+    return origin
 
 
 def record_origin(files: Iterable[str], root: Path = ROOT) -> None:

@@ -12,6 +12,7 @@ import snapshots
 from snapshots import ROOT
 
 import verify_rates as vr
+from verify_rates._pages.experiment import stored_results
 from verify_rates.theory.claims import claims
 
 
@@ -30,6 +31,18 @@ def test_the_table_of_limits_is_current():
 
 def test_every_snapshot_names_its_origin():
     assert snapshots.read_origins().keys() == snapshots.list_snapshots(), "run website/snapshots.py"
+
+
+def test_a_page_names_the_version_of_its_oldest_runs(monkeypatch, tmp_path):
+    assert all(stored_results.Stored(file.stem).oldest_version for file in stored_results.FOLDER.glob("*.json"))
+    curve = stored_results.Stored("co2").curve
+    monkeypatch.setattr(stored_results, "FOLDER", tmp_path)
+    (tmp_path / "co2.json").write_text('{"one call": {"version": "0.10.0"}, "another": {"version": "0.9.0"}}')
+    stored = stored_results.Stored("co2")
+    stored.add_curve(curve)
+    assert "oldest runs are from verify-rates 0.9.0" in snapshots.describe_origin("docs/papers/co2.md")
+    stored.keep_only([stored_results.CURVE])
+    assert stored.oldest_version == vr.__version__ and stored.curve == curve
 
 
 def test_the_stored_verdicts_are_the_expected_ones():

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
+from verify_rates import __version__
 from verify_rates._compare.answer.comparison import Comparison, without_traces
 from verify_rates._pages.experiment.calls import command
 from verify_rates._support.plain_data import plain
@@ -45,7 +46,7 @@ class BoundCurve:
 
 
 class Stored:
-    """The results of one paper, each under its question."""
+    """The results of one paper, each under its question and with the version that has made it."""
 
     def __init__(self, slug: str) -> None:
         self._slug = slug
@@ -71,7 +72,15 @@ class Stored:
 
     @property
     def curve(self) -> BoundCurve | None:
-        return BoundCurve(**self._results[CURVE]) if CURVE in self else None
+        if CURVE not in self:
+            return None
+        return BoundCurve(**{name: value for name, value in self._results[CURVE].items() if name != "version"})
+
+    @property
+    def oldest_version(self) -> str:
+        """That of the oldest result; empty if the paper has none."""
+        versions = (result["version"] for result in self._results.values())
+        return min(versions, key=lambda version: [int(part) for part in version.split(".")[:3]], default="")
 
     def add_curve(self, curve: BoundCurve) -> None:
         self._add(CURVE, asdict(curve))
@@ -80,8 +89,9 @@ class Stored:
         self._results = {question: self._results[question] for question in questions}
         self._write()
 
-    def _add(self, question: str, data: object) -> None:
-        self._results[question] = json.loads(json.dumps(plain(data)), parse_float=_rounded)
+    def _add(self, question: str, data: Mapping[str, object]) -> None:
+        stamped = {**data, "version": __version__}
+        self._results[question] = json.loads(json.dumps(plain(stamped)), parse_float=_rounded)
         self._write()
 
     def _write(self) -> None:
