@@ -5,6 +5,7 @@
     check.py          the door: accepted(certificate)
     formats.py        the fields, and the migration of older formats
     subject.py        what a certificate is about; sentence.py says it, in the words of clauses.py
+    shapes.py         which fields and calls each lemma covers; all others are refused
     rates.py          the three inequalities of every proof
     theorems.py       the same for all parameters; schedules.py for steps that change, long_rounds.py for many steps
     lemmas/           a second theorem, whose proof is written in lines as a paper prints it

@@ -28,6 +28,7 @@ from verify_rates.proofs_check._checker.algebra.matrices import Matrix, matrix_o
 from verify_rates.proofs_check._checker.algebra.region import Limit, Piece, steps_of
 from verify_rates.proofs_check._checker.algebra.scalars import Scalar, is_shown
 from verify_rates.proofs_check._checker.conditions.sums import Run
+from verify_rates.proofs_check._checker.shapes import DECREASING, require_covered
 from verify_rates.proofs_check._checker.theorems import FunctionsOnPiece, RateOnPiece, Scaled
 from verify_rates.proofs_check.checker import _index, _keys, _need
 
@@ -96,6 +97,7 @@ def _check_statement(certificate: dict, statement: Scaled) -> None:
     _need(not subject.problem.stale, "the lemma on stale models needs equal rounds")
     _need(not subject.first_rounds, "a first round differs from the others")
     _need("masked" not in subject.problem.words, "the lemma on masks needs equal rounds")
+    require_covered(certificate, subject.problem, [DECREASING])
     _need(not statement.every_H or statement.every_H.count == "H", "the local steps have weights")
     formulas = [*(formula for _, formula, _ in subject.problem.formulas), *certificate.get("summed", ())]
     _need(all(STEP_SIZE not in names_in(str(one)) for one in formulas), "an assumption depends on the step size")

@@ -48,7 +48,6 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
 from verify_rates.proofs_check._checker.conditions.sums import Run
 from verify_rates.proofs_check._checker.rates import Rate
 from verify_rates.proofs_check._checker.steps.problem import SMOOTH
-from verify_rates.proofs_check._checker.steps.scripts import GRADIENTS
 from verify_rates.proofs_check._checker.subject import MAX_RUN, MAX_STEPS
 from verify_rates.proofs_check.checker import _index, _keys, _list, _need, fraction
 
@@ -100,12 +99,7 @@ class LongRate(Rate):
     def __init__(self, data: dict) -> None:
         super().__init__(data)
         problem = self.problem
-        is_plain = len(self.outcomes) == len(problem.curvatures) == 1 and not problem.one_matrix
-        _need(is_plain and "coins" not in data, "a long round has one function, no coins and no fixed matrix")
-        _need(
-            problem.classes[0].name in SMOOTH and not self.initial, "a long round has smooth functions, and the usual D"
-        )
-        _need(not (self.first_steps or problem.consensus or "choices" in data), "all long rounds are equal")
+        _need(problem.classes[0].name in SMOOTH, "a long round has smooth functions")
         _need(
             problem.convex and self.take == "last" and not self.lag, "a long round bounds the last state, with no lag"
         )
@@ -115,7 +109,7 @@ class LongRate(Rate):
         self.count = _index(run["count"], MAX_RUN, "the length of the run")
         self.local = self.steps[self.first]
         words = [call.word for call in self.local.calls]
-        _need(len(words) == 1 and words[0] in GRADIENTS, "a local step takes one gradient, and makes no other call")
+        _need(words in (["grad"], ["full_grad"]), "a local step takes one gradient, and makes no other call")
         self.noisy = words == ["grad"]
         self.moving = [k for k, v in enumerate(self.local.vectors) if v[MEAN] != {k + 1: 1}]
         self._read_storage(_keys(data["storage"], ("products", "settled"), "the storage"))
@@ -189,7 +183,9 @@ class LongRate(Rate):
         self._asked(run, first)
         draws = [run.draw(ZERO)] if self.noisy else []
         last = self._freed(run, first, run.joint_past([*first, *draws]))
-        self._asked(run, last)
+        _, heard = run.past(run.points[self._asked(run, last)].x)
+        if self.noisy:  # later draws may depend on all points of the run, and not only on its first two
+            run.others[run.draws[-1]] |= heard
         places = last
         for step in self.steps[self.first + 1 :]:
             places, _ = run.run(step, places, is_step=True)

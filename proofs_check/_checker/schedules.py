@@ -67,9 +67,7 @@ class RateOfSchedule(Rate):
             certificate["take"] == "last" and certificate["lag"] == 0, "a schedule bounds the last state, with no lag"
         )
         super().__init__(certificate | {"steps": steps, "functions": []})
-        problem = self.problem
-        _need(problem.convex and len(problem.classes) == 1, "this format needs one function with a minimiser")
-        _need(not problem.consensus, "this format has no matrices that change")
+        _need(self.problem.convex, "this format needs one function with a minimiser")
         self._add_up(certificate["multipliers"])
 
     def _check_factors(self) -> None:

@@ -27,9 +27,10 @@ from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.formulas import Values
 from verify_rates.proofs_check._checker.formats import kind_of
+from verify_rates.proofs_check._checker.shapes import require_covered, require_whole_step
 from verify_rates.proofs_check._checker.steps import adam_quotient as squares
-from verify_rates.proofs_check._checker.steps import directed_graphs, fading_sums, masks, operators, queues
-from verify_rates.proofs_check._checker.steps.problem import Problem, _present
+from verify_rates.proofs_check._checker.steps import directed_graphs, masks, queues
+from verify_rates.proofs_check._checker.steps.problem import Problem
 from verify_rates.proofs_check._checker.steps.scripts import MAX_PLACES, ON_DIRECTED_GRAPHS, WORDS, Script
 from verify_rates.proofs_check._checker.steps.stated_conditions import STATING
 from verify_rates.proofs_check._checker.steps.summed_round import Summed, summed_round
@@ -68,27 +69,19 @@ class Subject:
         self._read_rounds(data)
         self._read_lag(data)
         self._read_measure(data)
-        self._check_masks(data)
+        self._check_masks()
         self._check_squares(data)
         self.inside: Script | None = None  # the state at a random step of a summed round
         if self.summed and self.take == "mean_of_steps":
             self.inside = self.summed.inside(self.measure, self.lag)
 
     def _read_steps(self, data: dict) -> None:
-        """The scripts of a round and of the first rounds.  Long rounds and schedules have only the plain calls."""
-        kind = kind_of(data)
-        has_all_words = kind in (None, "parameters")
-        _need(has_all_words or not _present(data["problem"], operators.FIELDS), "this format has no operators")
-        _need(has_all_words or not self.problem.tau, "this format has no call of delay")
-        self.operate = ("operate",) if has_all_words else ()
-        words = [*WORDS, *self.operate]
-        if has_all_words:
-            words += STATING
+        """The scripts of a round and of the first rounds, in a shape that their lemmas cover."""
+        self.operate = ("operate",) if kind_of(data) in (None, "parameters") else ()  # for the measure and features
+        words = [*WORDS, "operate", *STATING]
         if self.problem.tau:
             words.append("delay")
         if self.problem.stale:
-            _need(has_all_words, "this format has no call of stale")
-            fading_sums.require_equal_rounds(data, self.problem)
             words.append("stale")
         if self.problem.is_directed:
             words += ON_DIRECTED_GRAPHS
@@ -99,21 +92,15 @@ class Subject:
         _need(len(self.first_steps) <= MAX_FIRST_STEPS, f"the first rounds have at most {MAX_FIRST_STEPS} steps")
         for step in (*self.steps, *self.first_steps):
             _need(len(step.vectors) == self.places and not step.forms, "a step gives every place, and no form")
+            require_whole_step(step, self.problem)
         self.problem.note_calls([*self.steps, *self.first_steps])
-        self._check_draws_of_steps()
+        require_covered(data, self.problem)
         if self.problem.is_directed:
             directed_graphs.check_rounds(data, self.problem.directed, self.steps, self.first_steps)
         self.summed: Summed | None = None
         if "summed" in data:
             self.summed = summed_round(data, self.problem, self.steps)
             self.steps = [self.summed.script]
-
-    def _check_draws_of_steps(self) -> None:
-        """The sentence speaks of one matrix for each step, and of one sample of a fixed size."""
-        for step in (*self.steps, *self.first_steps):
-            words = [call.word for call in step.calls]
-            _need(words.count("new_gossip") <= 1, "a step has one mixing matrix")
-            _need(words.count("sample") <= 1 or not self.problem.sampled, "a step draws its workers once")
 
     def _read_rounds(self, data: dict) -> None:
         """The ways in which a round can go: by the coins, or by the choice of an adversary."""
@@ -179,10 +166,9 @@ class Subject:
         if self.with_norm:
             _need(data["norm of x_0"] is True and not self.initial, "the norm of x_0 is added to the usual D")
 
-    def _check_masks(self, data: dict) -> None:
+    def _check_masks(self) -> None:
         """Refuse unless a run may leave out the masked means."""
         if any(call.word == "masked" for step in (*self.steps, *self.first_steps) for call in step.calls):
-            _need(kind_of(data) in (None, "parameters") and not self.summed, "masks need every step written out")
             rounds = [steps for law in self.laws for _, steps in law]
             masks.require_means_unnoticed((steps for _, steps in self.first_outcomes), rounds, self.measure)
 
@@ -191,7 +177,6 @@ class Subject:
         if "squares" not in data:
             return
         problem = self.problem
-        _need(kind_of(data) is None and not self.summed, "squares need numbers, and every step written out")
         all_squares = [squares.read_squares(entry, self.start) for entry in _list(data["squares"], "squares")]
         steps = (*self.steps, *self.first_steps)
         problem.states_conditions = squares.check_squares(all_squares, steps, self.measure, problem.operators.d or 1)

@@ -147,7 +147,6 @@ def scaled(certificate: dict) -> Scaled:
         _with_units(certificate, Units(degrees | {name: 1}, OF_LENGTHS))
     if "summed" not in certificate:
         return Scaled(subject, parameters, needed, None, None, next(iter(scales), None))
-    _need(not scales, "a summed round has no second scale")
     scaling = _scaling(certificate, subject, list(parameters))
     m = scaling.layout.fading
     local_step = certificate["steps"][0]

@@ -88,7 +88,10 @@ SUMMED = {
     "too many steps": ([("summed", ["10000000", "1"])], "at most 1,000,000 steps"),
     "two calls": ([("steps", 0, "calls", [ASK, ASK])], "one gradient"),
     "another last gradient": ([("steps", 1, "calls", 0, 1, own({2: "1"}))], "one gradient"),
-    "a pair of gradients": ([("steps", 1, "calls", [ASK, ["same_grad", own({2: "1"})]])], "two points"),
+    "a pair of gradients": (
+        [("steps", 1, "calls", [ASK, ["same_grad", own({2: "1"})]])],
+        "does not go with 'same_grad'",
+    ),
     "a mean within the round": ([("steps", 0, "vectors", 0, 1, [[1, "1/2"]])], "communicates"),
     "x* within the round": ([("steps", 0, "vectors", 1, own({0: "1", 2: "1"}))], "communicates"),
     "two fields that fade": (

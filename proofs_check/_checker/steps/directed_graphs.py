@@ -22,7 +22,7 @@ The certificate assumes a gain T for each: |e|^2 <= T^2 |s|^2, in every sum over
 By partial summation, that is also so for each factor q from r to 1.  These are Lemmas G1 and G2 of
 ``_checker/README.md``.
 
-Hypotheses.  Each is tested where its name stands in the code.
+Hypotheses.  ``shapes.py`` tests the first, and the code below names the others.
 
     equal rounds   No coin or adversary changes a round, and a round with push_sum is one step from the usual start.
     memory         ``last`` is a place.  Its call writes it, and all other steps keep it.  A call in a first round has 0
@@ -54,7 +54,6 @@ from verify_rates.proofs_check.checker import _keys, _list, _need, fraction
 
 NewUnknown = Callable[[Vector, int], Vector]  # on one side; it depends on the draws that the given vector depends on
 DIRECTED_WORDS = (*ON_DIRECTED_GRAPHS, "perron_mean")
-OTHER_ROUNDS = ("coins", "choices", "first coins", "summed", "run", "shift", "decreasing")
 
 
 class Matrix(NamedTuple):
@@ -93,8 +92,7 @@ def _whole(register: int) -> Vector:
 
 
 def check_rounds(data: dict, graph: Directed, steps: Sequence[Script], first_steps: Sequence[Script]) -> None:
-    """Test the hypotheses "equal rounds", "memory" and "start"."""
-    _need(data.keys().isdisjoint(OTHER_ROUNDS), "a directed graph goes with equal rounds")
+    """Test the hypotheses "memory" and "start", and that every step calls push_sum if one does."""
     places = len(data["start"])
     for step in (*first_steps, *steps):
         for register, call in enumerate(step.calls, 1 + places):

@@ -21,7 +21,8 @@ moves v of the model.  Write v = u + xi, where xi holds the draws of the round. 
 hold in the sum over the rounds, so Lemma D2 lets a descent use them.  The two sums may depend on all that was drawn
 before the call, and on nothing that is drawn after it.
 
-Hypotheses.  Each is tested where its name stands in the code.  ``problem.py`` sees that tau is whole and at least 1.
+Hypotheses.  ``shapes.py`` tests the first, and the code below names the others.
+``problem.py`` sees that tau is whole and at least 1.
 
     equal rounds   All rounds are the same steps from the usual start, with no queue that is kept as a sum.
     one read       A round calls stale once.
@@ -39,7 +40,6 @@ from fractions import Fraction
 from typing import cast
 
 from verify_rates.proofs_check._checker.algebra.vectors import ZERO, Number, Squares, Vector, added, mean_of
-from verify_rates.proofs_check._checker.steps.problem import Problem
 from verify_rates.proofs_check._checker.steps.queues import States, discount, drawn_part
 from verify_rates.proofs_check._checker.steps.script_interpreter import Running
 from verify_rates.proofs_check.checker import Refused, _need
@@ -58,12 +58,6 @@ def state_directed_calls(run: Running) -> None:
     for call, answer in run.directed.items():
         for number, (total, term, gain) in answer.fading.items():
             run.in_flight[1 + call, TOGETHER, number] = fading_sum(total, term, gain * gain)
-
-
-def require_equal_rounds(data: dict, problem: Problem) -> None:
-    """Test the hypothesis "equal rounds" of a certificate with calls of stale."""
-    are_equal = data.keys().isdisjoint({"coins", "choices", "first", "initial"}) and not problem.consensus
-    _need(are_equal and not problem.tau, "stale goes with equal rounds, and with no call of delay")
 
 
 def _move(argument: Vector, start: Sequence[int], states: States) -> Vector:

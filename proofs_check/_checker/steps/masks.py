@@ -17,10 +17,8 @@ from collections.abc import Iterable, Sequence
 from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.vectors import MEAN, Coefficients, Vector, echelon
-from verify_rates.proofs_check._checker.steps.scripts import GRADIENTS, MIXINGS, Script
+from verify_rates.proofs_check._checker.steps.scripts import Script
 from verify_rates.proofs_check.checker import _need
-
-BESIDE_MASKS = ("masked", *GRADIENTS, "prox", *MIXINGS)  # each reads its argument alone
 
 
 def _share(v: Vector, direction: Coefficients) -> Fraction:
@@ -37,7 +35,6 @@ def _followed(directions: Iterable[Coefficients], steps: Sequence[Script], measu
     """The directions after these steps.  Refused if a call or the measure notices one on the way."""
     held = list(directions)
     for step in steps:
-        _need(all(call.word in BESIDE_MASKS for call in step.calls), "masks go with gradients and gossip only")
         for register, call in enumerate(step.calls, 1 + len(step.vectors)):
             if call.word == "masked":
                 held.append({register: Fraction(1)})

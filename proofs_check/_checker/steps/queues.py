@@ -7,7 +7,8 @@ Let w = v + (next p) - p, let xi be the draws in w, and u the rest.  The p cance
 
 For delayed SGD, p is 0, u is the gradient and xi its noise.  For delayed error feedback, p is the error memory.
 
-Hypotheses.  Each is tested where its name stands in the code.  ``problem.py`` sees that tau is whole and at least 1.
+Hypotheses.  ``shapes.py`` tests the first, and the code below names the others.
+``problem.py`` sees that tau is whole and at least 1.
 
     equal rounds   All rounds are the same steps from the usual start, with no matrices that change.
     sum            For each call, a place starts at 0 and moves by v - arrival.
@@ -91,11 +92,10 @@ class Part(NamedTuple):
 
 
 def drains(data: dict, problem: Problem) -> bool:
-    """Whether a certificate with calls of delay has the lag tau.  This tests the hypothesis "equal rounds"."""
+    """Whether a certificate with calls of delay has the lag tau."""
     lag = data["lag"]
     is_late = data["take"] == "last" and type(lag) not in (bool, float) and lag == problem.tau
-    are_equal = data.keys().isdisjoint({"coins", "choices", "first", "initial"}) and not problem.consensus
-    _need(are_equal and (is_late or lag == 0), "delay goes with equal rounds, and the lag 0 or tau")
+    _need(is_late or lag == 0, "delay goes with the lag 0 or tau")
     return is_late
 
 

@@ -474,7 +474,7 @@ class Running:
     def _operate(self, operation: operators.Operation, arguments: list[Vector]) -> Vector:
         """The result of an operator.  Features and measures must be functions of the state."""
         known = self.problem.operators.known(operation.spec)
-        is_function = known.repeats and not known.mean
+        is_function = known.repeats and not (known.mean or known.varies)
         _need(self.in_step or is_function, "only a step may call an operator that is no function")
         u = self.operated.result(operation.spec, arguments, operation.shared, (len(self.calls), operators.CALLED))
         self.calls.append(Made("operate", arguments[0], u))
@@ -549,6 +549,9 @@ class Running:
         """The point of a call that asks for a gradient or a value.  With corners, only x* has a known gradient."""
         is_known = call.word == "value" or x == self.origin or self._has_gradients(call.function)
         _need(is_known, "a nonsmooth function has no gradient")
+        # The known subgradient at x* is the one that shows it to be optimal.  A step might get any other.
+        is_ambiguous = self.in_step and x == self.origin and self._class(call.function).has_corners
+        _need(not is_ambiguous, "a step asks for no subgradient at x*")
         point = self.point(x, call.function)
         if self.in_step and call.function == OWN:
             self.asked.add(point)

@@ -13,7 +13,7 @@ Each has a vector u, which is x_J - x_0 or that field, and the condition
 
 For local SGD the round becomes  x - gamma H local_grad,  with  |u|^2 <= (1 - 1/H) T(-gamma H, 0).
 
-Hypotheses of all lemmas.  Each is tested where its name stands in the code.
+Hypotheses of all lemmas.  ``shapes.py`` tests the first, and the code below names the others.
 
     equal rounds   All rounds are these two steps, from the usual start.  Only Lemma H4 measures inside them.
     smooth         The workers' functions are L-smooth.
@@ -66,7 +66,7 @@ from verify_rates.proofs_check._checker.algebra.vectors import (
     combined,
 )
 from verify_rates.proofs_check._checker.steps.problem import SMOOTH, Problem
-from verify_rates.proofs_check._checker.steps.scripts import WORDS, Call, Drift, Script
+from verify_rates.proofs_check._checker.steps.scripts import Call, Drift, Script
 from verify_rates.proofs_check.checker import _list, _need, fraction
 
 LOOP = 8  # of Lemma H3
@@ -80,8 +80,7 @@ def summed_round(data: dict, problem: Problem, steps: Sequence[Script]) -> Summe
     H, share = (fraction(number, "summed") for number in _list(data["summed"], "summed", 2))
     _need(H <= MAX_H, f"a summed round has at most {MAX_H:,} steps")
     _need(H.denominator == 1 and H >= 1 and share >= 1 - 1 / H, "summed has H, and 1 - 1/H or more")  # share
-    are_equal = len(steps) == 2 and data.keys().isdisjoint({"coins", "choices", "first", "initial"})  # equal rounds
-    _need(are_equal, "summed rounds are all equal")
+    _need(len(steps) == 2, "a summed round has a local step and a last step")
     _need(problem.classes[OWN].name in SMOOTH, "summed rounds need a smooth class")  # smooth
     return Summed(steps, data["start"], H, share)
 
@@ -283,11 +282,8 @@ class Summed:
 
 
 def _require_one_gradient(local: Script, last: Script) -> None:
-    """Test the hypothesis "one gradient", and that the last step has only calls that the lemmas allow."""
+    """Test the hypothesis "one gradient"."""
     words = [call.word for call in local.calls]
     is_gradient = words in (["grad"], ["full_grad"]) and local.calls[0].function == OWN
     begin_alike = local.calls == last.calls[:1]
     _need(is_gradient and begin_alike, "both steps begin with one gradient, and the first has no more")
-    are_plain = all(call.word in (*WORDS, "delay", "stale") for call in last.calls)
-    _need(are_plain, "a summed round has no operators, and states no conditions")
-    _need(all(call.word != "same_grad" for call in last.calls), "a summed round asks no sample at two points")

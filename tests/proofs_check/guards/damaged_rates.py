@@ -136,6 +136,7 @@ PROOFS = Table(
 
 WITH_CORNERS, OF_OPERATORS = {"problem.others": [CONVEX_TERM]}, {"problem.functions": "cocoercive"}
 HALF_OF_THEM = ["sample", X, "1/2"]
+SPLIT_PAIR = [STEP | {"calls": [[word, X]]} for word in ("grad", "same_grad")]
 CALLS = Table(
     RATE,
     [
@@ -145,7 +146,13 @@ CALLS = Table(
         ("too many unknowns", calls(*[["free", ZERO]] * 600)),
         ("nonconvex functions have no x*", NONCONVEX),
         ("draws need the number of workers", {"problem.n": "any"} | calls(GRAD)),
-        ("shares the draw of a grad", calls(FULL_GRAD, ["same_grad", X])),
+        ("after a grad of its own step", calls(FULL_GRAD, ["same_grad", X])),
+        ("after a grad of its own step", calls(GRAD, ["same_grad", X], ["same_grad", X])),
+        ("after a grad of its own step", {"steps": SPLIT_PAIR}),
+        ("after a grad of its own step", {"steps": SPLIT_PAIR, "coins": ["1/2", "1/2"]}),
+        ("after a grad of its own step", {"first": SPLIT_PAIR}),
+        ("no subgradient at x*", {"problem.functions": "convex"} | calls(["full_grad", shared({0: "1"})])),
+        ("no subgradient at x*", WITH_CORNERS | calls(["full_grad", shared({0: "1"}), 1])),
         ("shares the draw of a grad", calls(GRAD, ["same_grad", own({3: "1"})])),
         ("has no gradient", WITH_CORNERS | calls(["full_grad", X, 1])),
         ("known only at x*", WITH_CORNERS | {"measure.calls": [["value", X, 1]]}),
@@ -262,13 +269,14 @@ SUMMED_ROUNDS = Table(
     [
         ("at most 1,000,000 steps", {"summed": ["1000001", "1"]}),
         ("1 - 1/H or more", {"summed.1": "1/2"}),
-        ("summed rounds are all equal", ANY_START),
+        ("rounds are all equal", ANY_START),
+        ("a local step and a last step", {"steps": SGD["steps"] * 2}),
         ("need a smooth class", {"problem.functions": "convex"}),
         ("begin with one gradient", {"steps.1.calls": [GRAD]}),
-        ("has no operators", {"steps.1.calls": [LOCAL_GRAD, operate("normalise")]}),
-        ("no sample at two points", {"steps.1.calls": [LOCAL_GRAD, ["same_grad", X]]}),
-        ("masks need every step", {"steps.1.calls": [LOCAL_GRAD, ["masked", X]]}),
-        ("squares need numbers", {"squares": []}),
+        ("does not go with 'operate'", {"steps.1.calls": [LOCAL_GRAD, operate("normalise")]}),
+        ("does not go with 'same_grad'", {"steps.1.calls": [LOCAL_GRAD, ["same_grad", X]]}),
+        ("does not go with 'masked'", {"steps.1.calls": [LOCAL_GRAD, ["masked", X]]}),
+        ("does not go with 'squares'", {"squares": []}),
         ("a local step communicates", {"steps.0.vectors.1": shared({2: "1", 3: "1"})}),
         ("a local step communicates", {"steps.1.vectors.0": own({1: "1"})}),
         ("must take the gradient", local_steps({2: "1/2"})),
@@ -286,7 +294,7 @@ WITH_QUEUE = calls(["delay", X]) | {"steps.0.vectors.1": shared({1: "1", 2: "1",
 QUEUES = Table(
     changed(RATE, WITH_QUEUE | {"problem.tau": "2", "potentials": script(vectors=[ZERO])}),
     [
-        ("delay goes with equal rounds", ANY_START),
+        ("does not go with 'initial'", ANY_START),
         ("the lag 0 or tau", {"lag": 1}),
         ("no place holds the sum", {"start": [1, 1]}),
         ("0 at the start", {"potentials.vectors.0": X}),
@@ -301,7 +309,7 @@ QUEUES = Table(
 STALE_MODELS = Table(
     changed(RATE, {"problem.stale": "2"} | calls(["stale", X])),
     [
-        ("stale goes with equal rounds", ANY_START),
+        ("does not go with 'initial'", ANY_START),
         ("calls stale once", calls(["stale", X], ["stale", X])),
         ("a place that starts at x_0", calls(["stale", shared({2: "1"})])),
     ],
@@ -312,10 +320,11 @@ PULLING = MATRICES | calls(["pull", SPARE, SPARE]) | {"steps.0.vectors.1": own({
 DIRECTED_GRAPHS = Table(
     changed(RATE, PULLING),
     [
-        ("goes with equal rounds", {"coins": ["1"]}),
+        ("does not go with 'coins'", {"coins": ["1"]}),
         ("directed graph is negative", {"problem.directed.pull.1": "-1"}),
         ("overlap is a range", {"problem.directed.overlap": ["2", "1"]}),
         ("no other matrix", {"problem.mixing": ["0", "1"]}),
+        ("does not go with 'gossip'", calls(["pull", SPARE, SPARE], ["gossip", X])),
         ("no matrix for pull", {"problem.directed": {"push": ["1", "0"]}}),
         ("at least the fade", {"problem.fade": "1"}),
         ("no such condition 'directed'", uses("directed", 0, 0, "1")),
@@ -367,6 +376,7 @@ ADAM = Table(
         ("a reserve of its own", {"squares": [SQUARES] * 2}),
         ("the measure reads no reserve", {"measure": square_of(shared({RESERVE: "1"}))}),
         ("not in the measure", {"measure.calls": [operate("adam_quotient")]}),
+        ("an operator that is no function", {"features.calls": [operate("adam_quotient", *"221100", more=[X, X])]}),
         ("need a call of ones", {"steps.0.calls.1": operate("sign")}),
         ("does not keep the running mean", {"steps.0.vectors.1": X}),
         ("does not average the vector", {"squares.0.momenta": [[1, "1/4", "1/2"]]}),
@@ -397,16 +407,18 @@ WITH_RUN = {
 LONG_ROUNDS = Table(
     changed(RATE, SGD | WITH_RUN),
     [
-        ("this format has no operators", {"problem.d": "1"}),
-        ("no call of delay", {"problem.tau": "1"}),
-        ("no call of stale", {"problem.stale": "1"}),
-        ("has one function", WITH_CORNERS),
-        ("no coins", {"coins": ["1/2", "1/2"]}),
-        ("no fixed matrix", {"one matrix": True}),
+        ("does not go with 'd'", {"problem.d": "1"}),
+        ("does not go with 'tau'", {"problem.tau": "1"}),
+        ("does not go with 'stale'", {"problem.stale": "1"}),
+        ("does not go with 'others'", WITH_CORNERS),
+        ("does not go with 'coins'", {"coins": ["1/2", "1/2"]}),
+        ("does not go with 'one matrix'", {"one matrix": True}),
         ("has smooth functions", {"problem.functions": "convex"}),
         ("the usual D", ANY_START),
-        ("all long rounds are equal", {"choices": 2}),
-        ("all long rounds are equal", CHANGING),
+        ("does not go with 'choices'", {"choices": 2}),
+        ("does not go with 'consensus'", CHANGING),
+        ("does not go with 'same_grad'", {"steps.1.calls": [LOCAL_GRAD, ["same_grad", X]]}),
+        ("does not go with 'first coins'", {"first coins": ["1"]}),
         ("with no lag", {"lag": 1}),
         ("the rate is not the factor", {"rate": "1/2"}),
         ("makes no other call", calls(LOCAL_GRAD, GRAD)),
@@ -430,7 +442,7 @@ SCHEDULES = Table(
         ("with no lag", {"lag": 1}),
         ("one function with a minimiser", NONCONVEX),
         ("one function with a minimiser", WITH_CORNERS),
-        ("no matrices that change", CHANGING),
+        ("does not go with 'consensus'", CHANGING),
         ("'above' has no constant", {"problem.zeta2_star": "1", "multipliers.above": [["at minimiser", "1"]]}),
         ("starts above its level", {"functions.0.of D": "u0/2"}),
         ("a factor is not shown", {"functions.0.factors": ["-1"]}),

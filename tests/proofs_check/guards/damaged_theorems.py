@@ -189,7 +189,7 @@ EVERY_H = Table(
     changed(THEOREM, SUMMED),
     [
         ("the length of a summed round is H", {"summed.0": "2"}),
-        ("no second scale", {"scale": {"name": "c", "degrees": {}}}),
+        ("does not go with 'scale'", {"scale": {"name": "c", "degrees": {}}}),
         ("H and W are none", further("W")),
         ("needs a usual measure", {"measure": square_of(X)}),
         ("not sigma2/H", {"steps.1.calls": [LOCAL_GRAD, GRAD]}),
@@ -234,6 +234,7 @@ DECREASING_STEPS = Table(
         ("with one scale", {"scale": {"name": "c", "degrees": {}}}),
         ("some rounds later", {"lag": 1}),
         ("the lemma on stale models", {"problem.stale": "1"} | calls(["stale", X])),
+        ("does not go with 'gain'", {"problem.gain": "1", "problem.fade": "1/2"}),
         ("a first round differs", {"first": [STEP]}),
         ("the lemma on masks", calls(["masked", X]) | {"problem.mask": "1/2"}),
         ("the local steps have weights", pulled_to_the_model("1/2")),
