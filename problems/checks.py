@@ -3,12 +3,16 @@
 They can refute a declaration, never prove it.  What is measured below is a lower bound on the true constant (a
 Lipschitz ratio over a segment, a curvature, a sampled second moment),
 so a finding is an error of the declaration beyond the tolerances here.
+
+Standard errors only raise a suspicion about the noise, since a sample may miss a rare outcome that carries its mean.
+A finding needs a betting test on fresh draws, whose level holds for all tails.
 """
 
 from __future__ import annotations
 
+import logging
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
@@ -26,6 +30,7 @@ from verify_rates.problems.local import on_ball
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import repeats, shown
 from verify_rates.solvers._worker_weights import weighted_mean, weights_of
+from verify_rates.solvers.compressors.check import _mean_above_one
 from verify_rates.solvers.oracle import Constants, Oracle
 
 with later():
@@ -42,10 +47,13 @@ RTOL = (
 DIFFERENCE_RTOL = 1e-5
 RATIOS = 1000  # evaluations of the ratio that mu_pl bounds, a point
 BALLS = (0.5, 2.0)  # radii of the balls around 0 on which local constants are compared
-SIGMAS = 6.0  # standard errors of a sampled mean; a correct declaration fails with probability 1e-9 a check
+SIGMAS = 6.0  # standard errors by which the workers' noises must seem correlated, before that is tested
 INDEPENDENCE_DRAWS = 400  # at each point
 REPEATED_DRAWS = 16  # two generators agree in so many draws from two samples with probability 1e-5
 CORRELATION = 0.01  # share by which the variance of the workers' mean may be off; rare outcomes may have been missed
+_SUSPECT = 3.0  # standard errors from which a variance or a bias is tested
+_LEVEL = 1e-9  # of one test; a point has at most five, which leaves most of 1e-6 to the tests of a compressor
+_FRESH_BATCHES = 10  # of a test, each as large as the sample that raised the suspicion
 _SHORTER_STEPS = 8  # so often a difference that crosses a kink is taken again
 _SHORTER_BY = 10  # the factor between two such lengths
 _BARE_RTOL = 1e-4  # without constants; it leaves room for a guard such as log(p + 1e-7) that the gradient ignores
@@ -85,7 +93,8 @@ def check_constants(
     segments in the direction of largest and smallest curvature (power iteration on differences of gradients), and on
     balls where they are local (:func:`verify_rates.problems.local.on_ball`); ``f_star`` with values along gradient
     descent; ``x_star`` with its gradient and value; ``mu_pl`` with the ratio it bounds; ``sigma2`` with sampled noise
-    (and its mean with 0); ``zeta2`` at the points.
+    (and its mean with 0); ``zeta2`` at the points.  Correct noise is accused with a probability below 1e-8 at each
+    point, whatever its tails.  No sample can refute a mean without a declared variance, so a bias is then a warning.
 
     Parameters
     ----------
@@ -487,32 +496,89 @@ def _spread(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, 
         )
 
 
+def _draw_noise(problem: Oracle, x: np.ndarray, rng: np.random.Generator, draws: int) -> np.ndarray:
+    """Return fresh errors of the stochastic gradients at x, (draws, n, d)."""
+    gens = [np.random.default_rng(seed) for seed in rng.integers(2**63, size=problem.n)]
+    return np.stack([problem.grads(x, gens) for _ in range(draws)]) - problem.grads(x)
+
+
+def _refutes_mean(draw: Callable[[], np.ndarray], most: float) -> bool:
+    """Test whether non-negative numbers have a mean above ``most``.  ``draw`` gives a fresh batch of them."""
+    ratios = np.empty(0)
+    for _ in range(_FRESH_BATCHES):
+        ratios = np.append(ratios, draw() / most)
+        if _mean_above_one(ratios, _LEVEL):
+            return True
+    return False
+
+
+def _least_mean(samples: np.ndarray) -> np.ndarray:
+    return samples.mean(axis=0) - _SUSPECT * samples.std(axis=0) / math.sqrt(len(samples))
+
+
+class _Noise:
+    """The noise at one point.  A pilot sample chooses what is tested."""
+
+    def __init__(self, problem: Oracle, x: np.ndarray, rng: np.random.Generator, draws: int) -> None:
+        self.x = x
+        self.draw = partial(_draw_noise, problem, x, rng, draws)
+        self.pilot = self.draw()
+        self.squares = np.sum(self.pilot**2, axis=2)  # (draws, n)
+        self.rounding = RTOL * float(np.sum(problem.grads(x) ** 2)) + 1e-24
+
+    def test_variance(self, what: str, declared: float, shares: np.ndarray) -> Finding | None:
+        """Test a bound on the mean of the workers' variances, with these shares."""
+        suspicion = _exceeds(what, declared, float(_least_mean(self.squares @ shares)), self.rounding, self.x)
+        if suspicion and _refutes_mean(lambda: np.sum(self.draw() ** 2, axis=2) @ shares, declared + self.rounding):
+            return suspicion
+        return None
+
+    def test_bias(self, declared: np.ndarray) -> Finding | None:
+        """Test the worker whose mean is furthest off, given a bound on each worker's variance.
+
+        Let b be the pilot's mean.  Unbiased noise e of a variance up to V has E (V + <b, e>)^2 <= V^2 + V |b|^2.
+        If b is its true mean, the left side is at least (V + |b|^2)^2.
+        """
+        # A variance that is declared too low must not look like a bias.
+        variances = np.maximum(declared, self.pilot.var(axis=0).sum(axis=1)) + self.rounding
+        means = self.pilot.mean(axis=0)
+        i = int(np.argmax(np.sum(means**2, axis=1) / variances))
+        b, V = means[i], variances[i]
+        size = float(np.linalg.norm(b))
+        is_suspect = size > _SUSPECT * math.sqrt(V / len(self.pilot)) + math.sqrt(self.rounding)
+        if not (is_suspect and _refutes_mean(lambda: (1 + self.draw()[:, i] @ b / V) ** 2, 1 + size**2 / V)):
+            return None
+        told = f"stochastic gradients are biased: their mean is off by about {size:.4g}."
+        return Finding("grads", 0.0, size, told, self.x)
+
+
 def _noise(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, draws: int) -> Iterator[Finding | None]:
+    """The variances and the mean.  A wrong factor shows only away from x*, where the gradients are large."""
     c = problem.constants
-    for x in where[1 : 1 + len(SCALES)]:
-        exact = problem.grads(x)
-        gens = [np.random.default_rng(seed) for seed in rng.integers(2**63, size=problem.n)]
-        samples = np.stack([problem.grads(x, gens) for _ in range(draws)]) - exact  # (draws, n, d)
-        squares = np.sum(samples**2, axis=2)
-        rounding = RTOL * float(np.sum(exact**2))
-        worker = squares.mean(axis=0)
-        error = squares.std(axis=0) / math.sqrt(draws)
-        i = int(np.argmax(worker - SIGMAS * error))
-        yield _exceeds("sigma2_sup", c.sigma2_sup, float(worker[i] - SIGMAS * error[i]), rounding, x)
-        if c.x_star is not None and np.array_equal(x, c.x_star):
-            error_of_mean = np.linalg.norm(weights_of(problem) * error) / problem.n
-            at_least = float(weighted_mean(problem, worker) - SIGMAS * error_of_mean)
-            yield _exceeds("sigma2_star", c.sigma2_star, at_least, rounding, x)
-        allowed = float(samples.var(axis=0).max())  # a rare outcome may be missing in its coordinate
-        if c.sigma2_sup is not None and c.sigma2_sup < math.inf:
-            allowed = c.sigma2_sup
-        deviation = np.sqrt(np.maximum(samples.var(axis=0), allowed))
-        bias = np.abs(samples.mean(axis=0)) - SIGMAS * deviation / math.sqrt(draws)
-        far = float(bias.max())
-        if far > math.sqrt(rounding) + 1e-12:
-            yield Finding(
-                "grads", 0.0, far, f"stochastic gradients are biased: their mean is off by at least {far:.4g}.", x
-            )
+    everywhere = math.inf if c.sigma2_sup is None else c.sigma2_sup
+    bias = doubt = None
+    too_low = []
+    for x in {x.tobytes(): x for x in where}.values():
+        noise = _Noise(problem, x, rng, draws)
+        noisiest = np.arange(problem.n) == np.argmax(_least_mean(noise.squares))
+        too_low.append(noise.test_variance("sigma2_sup", everywhere, noisiest))
+        variances = np.full(problem.n, everywhere)
+        if c.sigma2_star is not None and c.x_star is not None and np.array_equal(x, c.x_star):
+            shares = weights_of(problem) / problem.n
+            too_low.append(noise.test_variance("sigma2_star", c.sigma2_star, shares))
+            variances = np.minimum(variances, c.sigma2_star / shares)  # one worker may have all of it
+        if np.isfinite(variances).all():
+            bias = bias or noise.test_bias(variances)
+        else:
+            doubt = doubt or noise.test_bias(np.zeros(problem.n))
+    yield from (bias, *too_low)  # a bias also raises the mean square, so it is named first
+    if doubt and not bias:
+        logging.getLogger("verify_rates").warning(
+            "warning: the stochastic gradients of %s look biased, by about %.4g, unless rare large outcomes make up "
+            "for that; declare sigma2_sup to have it tested.",
+            problem.name,
+            doubt.measured,
+        )
 
 
 def _dependence(problem: Oracle) -> Finding | None:
@@ -522,15 +588,15 @@ def _dependence(problem: Oracle) -> Finding | None:
     for x in _points(problem, rng, len(SCALES)):
         if _draws_apart(problem, x, rng):
             continue
-        gens = [np.random.default_rng(seed) for seed in rng.integers(2**63, size=n)]
-        exact = problem.grads(x)
-        noise = np.stack([problem.grads(x, gens) - exact for _ in range(INDEPENDENCE_DRAWS)])  # (draws, n, d)
+        draw = partial(_draw_noise, problem, x, rng, INDEPENDENCE_DRAWS)
+        noise = draw()
         own = np.sum(noise**2, axis=(1, 2))
         across = np.sum(noise.sum(axis=1) ** 2, axis=1) - own  # the products of all pairs of different workers
         error = across.std() / math.sqrt(INDEPENDENCE_DRAWS)
         declared = problem.constants.sigma2_sup
         variance = max(own.mean() / n, declared if declared and math.isfinite(declared) else 0.0)
-        if abs(across.mean()) > SIGMAS * error + CORRELATION * n * variance:
+        is_suspect = abs(across.mean()) > SIGMAS * error + CORRELATION * n * variance
+        if is_suspect and _refutes_mean(partial(_alignments, draw, is_opposed=across.mean() < 0), 1.0):
             measured, expected = float((own + across).mean()) / n**2, float(own.mean()) / n**2
             told = (
                 "the workers do not draw independently (worker i must draw from gens[i] alone): "
@@ -538,6 +604,19 @@ def _dependence(problem: Oracle) -> Finding | None:
             )
             return Finding("grads", expected, measured, told, x)
     return None
+
+
+def _alignments(draw: Callable[[], np.ndarray], is_opposed: bool) -> np.ndarray:
+    """Return non-negative numbers that have the mean 1 if the workers are independent.
+
+    The difference D_i of two draws is as likely as -D_i.  So r = |sum D_i|^2 / sum |D_i|^2 has the mean 1, whatever the
+    tails.  It lies between 0 and n, and opposed noises raise (n - r)/(n - 1).
+    """
+    differences = draw() - draw()
+    n = differences.shape[1]
+    own = np.sum(differences**2, axis=(1, 2))
+    r = np.divide(np.sum(differences.sum(axis=1) ** 2, axis=1), own, out=np.ones_like(own), where=own > 0)
+    return (n - r) / (n - 1) if is_opposed else r
 
 
 def _draws_apart(problem: Oracle, x: np.ndarray, rng: np.random.Generator) -> bool:

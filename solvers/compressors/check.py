@@ -112,16 +112,18 @@ class _Trial:
     compressor: Any
     d: int
     rng: np.random.Generator
-    random: bool = True
+    random: bool = False
 
     def __post_init__(self) -> None:
-        before = self.rng.bit_generator.state
         first = self.draws(np.arange(1.0, self.d + 1), 8)
-        self.random = self.rng.bit_generator.state != before or bool((first != first[0]).any())
+        self.random |= bool((first != first[0]).any())
 
     def draws(self, v: np.ndarray, times: int) -> np.ndarray:
         """(times, d): independent compressions of v."""
-        return np.asarray(self.compressor(np.tile(v, (times, 1)), [self.rng] * times))
+        before = self.rng.bit_generator.state
+        messages = np.asarray(self.compressor(np.tile(v, (times, 1)), [self.rng] * times))
+        self.random |= self.rng.bit_generator.state != before  # it may draw for some vectors only, as rounding does
+        return messages
 
     def ratios(self, key: str, value: float, v: np.ndarray, times: int) -> np.ndarray:
         """Squared error over its bound per draw; 0/0 is 0.  Computed at unit size, so that squares stay in range."""
