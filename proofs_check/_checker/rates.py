@@ -16,6 +16,8 @@ rounds is
     E measure(round k) <= factor^k (constant*D + offset) + floor              for k >= lag + first rounds, or
     the mean of E measure over k rounds <= (constant*D + offset)/k + floor    for k >= 1, and all first rounds.
 
+A mean with q < 1 is weighted: round j counts q^-j times, and (1 - q)/(q^-k - 1) takes the place of 1/k.
+
 For SGD with gamma <= 1/L, take V = |x - x*|^2 and q = 1 - gamma*mu.  The descent has 2*gamma times two inequalities
 between x and x*, and gamma^2/n times that of the noise.  So C = gamma^2 sigma2/n, and the floor is C/(1 - q).
 
@@ -85,9 +87,12 @@ class Rate(Subject):
         self.functions = [self._function(function) for function in _list(data["functions"], "functions")]
         self.factors = [fraction(function["factor"], "a factor") for function in data["functions"]]
         self.of_storages = self.factors  # with a queue, the factor of each descent's conditions
-        _need(self.take == "last" or self.factors == [1], "a mean has the factor 1")
         if self.take == "last":
             self._check_factors()
+        elif self.factors != [1]:
+            may_weigh = self.take == "mean" and "parameters" not in data and not self.first_rounds
+            _need(may_weigh, "a mean has the factor 1, unless it is over equal rounds and at numbers")
+            _need(len(self.factors) == 1 and 0 < self.factors[0] < 1, "a weighted mean has one factor between 0 and 1")
         if self.problem.is_directed:  # "slow" in ``steps/directed_graphs.py``
             is_slow = len(self.factors) == 1 and self.factors[0] >= self.problem.fade
             _need(is_slow, "a directed graph goes with one function, whose factor is at least the fade")
@@ -234,7 +239,7 @@ class Rate(Subject):
     def descent(self, count: int, multipliers: object, choice: int = 0) -> Number:
         """The C of ``E V(next round) <= q V + C`` at any state, or of the same for V + U if the count is 2.
 
-        For a mean, q is 1 and the left side also has the measure of the round.
+        For a mean, the left side also has the measure of the round.
         The outcomes of the coins run side by side, each with its own draws.
         """
         run = self._run()
@@ -278,7 +283,9 @@ class Rate(Subject):
         offsets = [B for _, B in starts]
         if self.take != "last":
             missed = -min(gains[0], 0) * self.first_rounds  # the first rounds do not earn a negative gain
-            return constant, offsets[0] + below + missed, gains[0]
+            # V + below is not negative, and its descent has this constant.  So it also descends with any larger q.
+            floor = gains[0] + (1 - self.factors[0]) * below
+            return constant, offsets[0] + below + missed, floor
 
         q, *faster = self.factors
         limit = gains[0] / (1 - q)
@@ -306,7 +313,7 @@ def _power_below(q: Fraction, exponent: int) -> Fraction:
 
 
 def check_at_numbers(rate: Rate, certificate: dict) -> None:
-    """Refuse unless the multipliers prove the bound.  It is affine in q^k or 1/k, so its two ends decide."""
+    """Refuse unless the multipliers prove the bound.  It is affine in a decay from 1 to 0, so both ends decide."""
     bound = _keys(certificate["bound"], BOUND, "bound")
     constant, offset, floor = rate.proved(certificate["multipliers"])
     claimed = {name: fraction(bound[name], f"the {name}") for name in BOUND}

@@ -118,7 +118,7 @@ def confirm_rate(certificate: Data, method: str | Method | None = None, measure:
     is_centred = certificate.keys() & {"initial", "of the move"}
     kind = PhasedRound if "run" in certificate else CentredRound if is_centred else ScriptedRound
     try:
-        scripted = kind(_question(certificate, method, measure))
+        scripted = kind(_question(certificate, method, measure), as_one_sum="potentials" in certificate)
         if certificate.keys() & {"initial", "norm of x_0"}:
             scripted = replace(scripted, copies=copies_in(scripted))
         if len(certificate["start"]) > len(scripted.names):

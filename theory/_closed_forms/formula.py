@@ -89,6 +89,7 @@ class Formula:
     value: float | None = None
     checked: int = 0
     tried: int = 0
+    _lacked_time: bool = field(default=False, kw_only=True, repr=False)
 
     @property
     def ok(self) -> bool:
@@ -224,5 +225,5 @@ def formula_of(statement: Statement, ends: Ends, seconds: float | None = None) -
             history.extend(_improving(history[0], ends))
     except OutOfTime:
         why = f"{history[-1].why} in {seconds:g} s" if history[-1].ok else f"the search gave up after {seconds:g} s"
-        return replace(history[-1], why=why)
+        return replace(history[-1], why=why, _lacked_time=True)
     return history[-1]

@@ -33,6 +33,16 @@ class Status(enum.StrEnum):
     __repr__ = str.__repr__  # it is shown as the text that it equals
 
 
+class Obstacle(enum.Enum):
+    """What seems to stand in the way of a bound."""
+
+    STEP_SIZE = enum.auto()
+    CONSENSUS = enum.auto()  # the workers drift apart even without gradients
+    BOUNDED_STEP = enum.auto()  # it cannot shrink every distance by a factor
+    HETEROGENEITY = enum.auto()  # nothing bounds it
+    GRADIENTS = enum.auto()  # nothing bounds their size
+
+
 FAILURES: Mapping[str, str] = {
     Status.DIVERGES: "the distance grows without limit on a quadratic of the class",
     Status.NO_BOUND: "none is proved",

@@ -49,6 +49,6 @@ def refitted(
     kind = _RoundOfTheorem if "tau" in theorem.parameters else ScriptedRound
     one_matrix = "one matrix" in (theorem.certificate or {})
     bounds = Bounds(kind(question, one_matrix=one_matrix), take, Goal(target=target))
-    proof = bounds.hastily(share, accuracy=ACCURACY)
+    proof = bounds.hastily(share if take == "last" else 0, accuracy=ACCURACY)
     rate = rate_of(bounds, dict(hyper), [proof]) if proof else None
     return rate if rate and rate.checked else None

@@ -95,6 +95,7 @@ def rate(
     target : tune the step size, so that the bound reaches this value soonest.  A given ``gamma`` is the first guess.
     rounds : make the bound least after so many rounds.  By default the floor is small, and the factor too.
     factor : state the bound with this q.  It may follow from a bound with a faster one.
+        With ``take="mean"``, round j gets the weight ``q^-j``, and ``(1 - q)/(q^-k - 1)`` replaces ``1/k``.
     initial_value : the D for which the bound is made small.  It holds for every D.
     ahead : the Lyapunov function may read gradients so many steps ahead.  By default 0, and 1 if that finds nothing.
     solver : "cvxpy:NAME" searches with that solver.  The default has more digits, which small step sizes need.

@@ -14,11 +14,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from fractions import Fraction
+from typing import NamedTuple
 
 from verify_rates.solvers._operators.declaration import Operator, name_of
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._word_traits import traits_of
-from verify_rates.theory._lyapunov.answers import Status
+from verify_rates.theory._lyapunov.answers import Obstacle, Status
 from verify_rates.theory._lyapunov.checker_gate import (
     GAP_WITH_NORM,
     TO_FIXED_POINT,
@@ -43,11 +44,17 @@ from verify_rates.theory._symbolic.vectors.algebra import ZERO
 from verify_rates.theory._symbolic.vectors.hints import Hint
 
 OFFSET_INTO_FLOOR = Fraction(1, 1000)  # an offset below this share of the floor is added to it
+NONE_FOUND = "no Lyapunov function was found, which does not show divergence."
 AS_IF_ALIKE = ", as it would be if each worker's own gradients at x* added up to 0"
 MASKS_ARE_ANY = (
     "A smaller step size may have one. The proof takes outside(w, m, v) for any mask on v, whatever was sent; "
     "so write a residual as v - m, as dgc_residual does."
 )
+
+
+class Advice(NamedTuple):
+    text: str
+    obstacle: Obstacle = Obstacle.STEP_SIZE
 
 
 def rate_of(
@@ -71,8 +78,8 @@ def _without_proof(bounds: Bounds, hyper: dict[str, object]) -> Rate:
     if slowest and slowest.factor > 1:
         why = f"{_instance(slowest)}, the squared distance grows by the factor {slowest.factor:.6g} in a round."
         return Rate(Status.DIVERGES, why, statement, hyper, factor_lower=slowest.factor)
-    why = f"no Lyapunov function was found, which does not show divergence. {advice(bounds)}"
-    return Rate(Status.NO_BOUND, why, statement, hyper)
+    text, obstacle = advice(bounds)
+    return Rate(Status.NO_BOUND, f"{NONE_FOUND} {text}", statement, hyper, _obstacle=obstacle)
 
 
 def _proposed(bounds: Bounds, hyper: dict[str, object], proof: Proof, merge_offset: bool) -> Rate:
@@ -116,66 +123,76 @@ def _statement(bounds: Bounds, proof: Proof) -> dict[str, object]:
     return statement | counted_states(bounds.take, proof.program.shape.lag, scripted.period)
 
 
-def advice(bounds: Bounds) -> str:
+def advice(bounds: Bounds) -> Advice:
     """What may stand in the way of a bound."""
     setting = bounds.round.setting
     if (disagreement := bounds.quadratics.slowest_agreement) and disagreement.grows:
         return _advice_on_drift(disagreement, setting)
     if _masks_beside_a_compressor(bounds.round):
-        return MASKS_ARE_ANY
+        return Advice(MASKS_ARE_ANY)
     if bounds.round.operators:
         return _advice_on_operators(setting, bounds.round.operators)
     if setting.others and setting.noise_growth and setting.G2 is None:
-        return "The noise grows with a gradient that need not vanish at the minimiser of a sum; bound it by G2."
+        text = "The noise grows with a gradient that need not vanish at the minimiser of a sum; bound it by G2."
+        return Advice(text, Obstacle.GRADIENTS)
     if setting.functions.name.startswith("smooth_lojasiewicz"):
-        return str(Hint.LOJASIEWICZ)
+        return Advice(str(Hint.LOJASIEWICZ))
     if bounds.round.offsets and not bounds.round.first_steps:
         fields = " and ".join(dict.fromkeys(bounds.round.names[k] for k in bounds.round.offsets))
-        return (
+        return Advice(
             f"At the fixed point, {fields} follows each worker's own gradient, but it starts at 0, so the bound "
             f"depends on how the workers differ. {Hint.BOUND_EVERYWHERE} "
-            f"Or fill {fields} in a first step ('if t == 0'); such a method gets no proof in lemmas."
+            f"Or fill {fields} in a first step ('if t == 0'); such a method gets no proof in lemmas.",
+            Obstacle.HETEROGENEITY,
         )
     if bounds.round.workers_differ_freely and setting.G2 is None:
         hint = Hint.BOUND_AT_MINIMISER if setting.minimiser else Hint.BOUND_EVERYWHERE
-        return f"The workers' functions may differ without limit, which few methods bear. {hint}"
+        text = f"The workers' functions may differ without limit, which few methods bear. {hint}"
+        return Advice(text, Obstacle.HETEROGENEITY)
     if bounds.take is Take.LAST and not any(mu > 0 for mu, _ in bounds.round.world().curvatures):
-        return str(Hint.STRONG_CONVEXITY)
+        return Advice(str(Hint.STRONG_CONVEXITY))
     if setting.directed:
-        return f"A smaller step size may have one, since {SHORT_STEPS}."
+        return Advice(f"A smaller step size may have one, since {SHORT_STEPS}.")
     if copies := bounds.round.copies:
-        return f"A smaller step size may have one. Or perhaps {start_them_at_the_model(bounds.round.method, copies)}."
-    return "A smaller step size may have one."
+        return Advice(
+            f"A smaller step size may have one. Or perhaps {start_them_at_the_model(bounds.round.method, copies)}."
+        )
+    return Advice("A smaller step size may have one.")
 
 
 def _masks_beside_a_compressor(scripted: ScriptedRound) -> bool:
     return {"outside", "compress"} <= set(every_word(scripted.question.method, scripted.question.hyper))
 
 
-def _advice_on_drift(drift: Disagreement, setting: Setting) -> str:
+def _advice_on_drift(drift: Disagreement, setting: Setting) -> Advice:
     mixing = f", with the mixing eigenvalue {float(drift.eigenvalue):.6g}" if setting.mixing else ""
     remedy = "A smaller step size may mend that."
     if drift.grows_without_gradients:
         remedy = "They do so without gradients too, so a smaller step size is no cure; weaken the step of consensus."
-    return (
+    return Advice(
         f"But the workers drift apart: {_instance(drift.member)}{mixing}, their squared differences grow "
-        f"by the factor {drift.factor:.4g} in a round. {remedy}"
+        f"by the factor {drift.factor:.4g} in a round. {remedy}",
+        Obstacle.CONSENSUS if drift.grows_without_gradients else Obstacle.STEP_SIZE,
     )
 
 
-def _advice_on_operators(setting: Setting, operators: Iterable[tuple[Operator, int]]) -> str:
+def _advice_on_operators(setting: Setting, operators: Iterable[tuple[Operator, int]]) -> Advice:
     all_scale = all(traits_of(name_of(one), one.numbers, count).scales for one, count in operators)
     if setting.minimiser or setting.pl:
         if all_scale:
-            return "A smaller step size, or a bound on how the workers differ, may give one."
-        return "A step of bounded length has no rate of this form far from x*; functions='smooth' bounds the gradient."
+            return Advice("A smaller step size, or a bound on how the workers differ, may give one.")
+        text = "A step of bounded length has no rate of this form far from x*; functions='smooth' bounds the gradient."
+        return Advice(text, Obstacle.BOUNDED_STEP)
     if setting.n != 1 and setting.zeta2_sup is None and setting.G2 is None:
-        return f"A nonlinear operation at each worker needs similar functions. {Hint.BOUND_EVERYWHERE}"
+        text = f"A nonlinear operation at each worker needs similar functions. {Hint.BOUND_EVERYWHERE}"
+        return Advice(text, Obstacle.HETEROGENEITY)
     if setting.G2 is None and not all_scale and setting.grows:
-        return "For a step of bounded length, noise_growth and dissimilarity need a gradient bound G2."
+        text = "For a step of bounded length, noise_growth and dissimilarity need a gradient bound G2."
+        return Advice(text, Obstacle.GRADIENTS)
     if setting.G2 is None and not all_scale:
-        return "Unbounded steps before a nonlinear operation, or two of these in a row, need a gradient bound G2."
-    return "A smaller step size may have one."
+        text = "Unbounded steps before a nonlinear operation, or two of these in a row, need a gradient bound G2."
+        return Advice(text, Obstacle.GRADIENTS)
+    return Advice("A smaller step size may have one.")
 
 
 def _instance(member: QuadraticRound) -> str:

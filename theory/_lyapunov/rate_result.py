@@ -16,8 +16,8 @@ from verify_rates._support.progress import shown
 from verify_rates._support.screen import in_columns, paragraphs, wrapped
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, Answer, Status
-from verify_rates.theory._lyapunov.proof.rate_choice import rounds_to
+from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, Answer, Obstacle, Status
+from verify_rates.theory._lyapunov.proof.rate_choice import decay, rounds_to
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory._lyapunov.rounds.directed_graphs import SHORT_STEPS
 from verify_rates.theory._lyapunov.rounds.rounding import printed, printed_factor
@@ -56,6 +56,7 @@ class Rate(Answer, Brief):
     """After k rounds a measure is at most ``factor^k (constant D + offset) + floor``, in expectation.
 
     For a mean over k rounds the factor is 1, and the bound is ``(constant D + offset)/k + floor``.
+    A mean with a factor q < 1 gives round j the weight ``q^-j``, and has ``(1 - q)/(q^-k - 1)`` in place of ``1/k``.
     D is ``||x_0 - x*||^2``, or ``f(x_0) - inf f`` for nonconvex functions, unless the assumptions say otherwise.
     All numbers are rounded outwards.
 
@@ -88,6 +89,7 @@ class Rate(Answer, Brief):
     seconds: float = 0.0
     proof: Proof | None = field(default=None, repr=False, compare=False)
     checked: bool = field(default=False, kw_only=True)
+    _obstacle: Obstacle = field(default=Obstacle.STEP_SIZE, kw_only=True, repr=False, compare=False)
 
     @property
     def steps_per_round(self) -> int:
@@ -109,6 +111,11 @@ class Rate(Answer, Brief):
         """The factor does not tell: one within 1e-16 of 1 is rounded up to 1."""
         return bool(self.statement["take"] != Take.LAST)
 
+    @property
+    def _is_weighted(self) -> bool:
+        """Whether round j has the weight q^-j in the mean."""
+        return self._is_mean and self.factor < 1
+
     def _start(self, D: float | None) -> float:
         size = self.statement["initial_value"] if D is None else float(exact(D))
         if size < 0:
@@ -124,7 +131,7 @@ class Rate(Answer, Brief):
         start = self._start(D)
         if not (self.ok and self.first_round <= k <= self.last_round):
             return math.inf
-        falling = start / k if self._is_mean else start * self.factor**k
+        falling = start * (decay(self.factor, k, is_mean=True) if self._is_mean else self.factor**k)
         return (self.floor + falling) * (1 + ROUNDING)
 
     def rounds_to(self, eps: float, D: float | None = None) -> float:
@@ -134,7 +141,7 @@ class Rate(Answer, Brief):
             return math.inf
         if self.factor == 1 and not self._is_mean:
             return self.first_round if self.bound(self.first_round, D) <= eps else math.inf
-        rounds = rounds_to(eps / (1 + 2 * ROUNDING), self.factor, self._start(D), self.floor)
+        rounds = rounds_to(eps / (1 + 2 * ROUNDING), self.factor, self._start(D), self.floor, is_mean=self._is_mean)
         if rounds > self.last_round or math.isinf(rounds):
             return math.inf
         return max(self.first_round, math.ceil(rounds + ROUNDING * abs(rounds)))
@@ -169,7 +176,10 @@ class Rate(Answer, Brief):
             return f"{self._quantity('k')} <= {falling}{floor}"
         of_steps = self.statement["take"] == Take.MEAN_OF_STEPS
         counted = self.statement.get(Key.MEAN_OVER, f"t<{self.steps_per_round}k" if of_steps else "j<k")
-        return f"mean_{{{counted}}} {self._quantity('t' if of_steps else 'j')} <= {start}/k{floor}"
+        mean = f"mean_{{{counted}}} {self._quantity('t' if of_steps else 'j')}"
+        if self._is_weighted:
+            return f"{mean} <= {start} (1 - q)/(q^-k - 1){floor}, with the weights q^-j and q = {self._factor_text}"
+        return f"{mean} <= {start}/k{floor}"
 
     @property
     def _bound_line(self) -> str:
@@ -215,7 +225,7 @@ class Rate(Answer, Brief):
         """The parts of the floor, the lower ends, and how the bound was verified."""
         if not self.ok:
             return
-        if self.factor < 1:
+        if self.factor < 1 and not self._is_mean:
             factor = f"{self._factor_text} {Statement(self.statement).period}, in the squared error"
             if self.factor_lower is not None:
                 factor += f"; a quadratic problem attains {printed_factor(self.factor_lower, ROUND_FLOOR)}"
@@ -310,6 +320,8 @@ class Rate(Answer, Brief):
         'O(L F0/eps + L sigma2 F0/(n eps^2))'
         """
         require_bound(self.ok, self)
+        if self._is_weighted:
+            raise Unsupported("a weighted mean has no theorem for all parameters; ask rate for a mean without a factor")
         try:
             exact = self._exact_factor(seconds)
         except Unsupported:
@@ -319,7 +331,7 @@ class Rate(Answer, Brief):
         if not exact.ok and self.proof:
             with suppress(Unsupported):
                 theorem = self._theorem(self.proof, seconds)
-                if time_budget.GAVE_UP in exact.why:
+                if exact._lacked_time:
                     theorem = replace(theorem, cut_short=(time_budget.Stage.EXACT_FACTOR, *theorem.cut_short))
                 return theorem if theorem.ok else exact
         return exact
@@ -340,7 +352,8 @@ class Rate(Answer, Brief):
 
     def to_dict(self) -> dict[str, Any]:
         """Plain data; infinities are None."""
-        data = {f.name: getattr(self, f.name) for f in fields(self) if f.name not in ("proof", "hyper", "checked")}
+        left_out = ("proof", "hyper", "checked", "_obstacle")
+        data = {f.name: getattr(self, f.name) for f in fields(self) if f.name not in left_out}
         data = {name: None if value == math.inf else value for name, value in data.items()}
         words = {"inequality": self.inequality, "assumptions": self.assumptions} if self.ok else {}
         words |= {"warning": self.warning} if self.warning else {}

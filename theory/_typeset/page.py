@@ -46,7 +46,7 @@ class Descent(NamedTuple):
     Attributes
     ----------
     start : bounds V at the start, in terms of :func:`size_of_start`.
-    factor, cost : ``V+ <= factor V + cost``.  Without a factor, V falls by the measure, and the bound is on a mean.
+    factor, cost : ``V+ <= factor V + cost``.  For a mean, V also falls by the measure, and a factor gives weights.
     slack : ``measure <= V + slack``, or ``0 <= V + slack`` for a mean.
     lag : V bounds the measure so many rounds later.  A mean with the lag 1 is taken after the steps.
     first : the first round in which V falls.
@@ -99,20 +99,24 @@ def theorem(
     kind: str = "theorem",
     start: str = "",
     cites_setting: bool = False,
+    weight: str = "",
 ) -> Environment:
     """The rule, the assumptions, and that the measure after k rounds is at most ``right``.
 
     ``region`` is a condition on the open parameters, and ``complexity`` the rounds to reach an accuracy epsilon.  Both
     have their formulas between dollars.  ``start`` is the formula of D in the fields, unless D is the usual one.
     With ``cites_setting``, the rule and the numbered assumptions stand before the theorem.
+    ``weight`` is the rho of a mean with the weights rho^-j.
     """
     rounds = rf"{first_round} \le k \le {last_round}" if last_round else rf"k \ge {first_round}"
     condition = f", and let {region}" if region else ""
+    condition += rf", and let $\rho = {weight}$" if weight else ""
     defined = (
         (f"$D = {start}$ at $t = 0${SLOPES * bool(setting.statement.is_sum)}",) if start else _start_defined(setting)
     )
     claim = Paragraph("Let ", *defined, f"{condition}. Then for all ${rounds}$,")
-    inequality = _inequality(left_side(setting), right, WIDTH_OF_FRACTIONS if cites_setting else BOUND_WIDTH)
+    left = left_side(setting, is_weighted=bool(weight))
+    inequality = _inequality(left, right, WIDTH_OF_FRACTIONS if cites_setting else BOUND_WIDTH)
     unit = "steps" if setting.statement.steps_per_round == 1 else "rounds"
     enough = [Paragraph(rf"With the best step size, {complexity} {unit} reach any accuracy $\epsilon > 0$.")]
     cited = Paragraph(f"Run the algorithm under the assumptions {setting.labels()[0]} to {setting.labels()[-1]}.")
@@ -154,7 +158,7 @@ def _start_defined(setting: Setting) -> tuple[str, ...]:
     return (rf"$F_0 = f({setting.model('0')}) - \inf f{of_copies}$",)
 
 
-def left_side(setting: Setting) -> str:
+def left_side(setting: Setting, *, is_weighted: bool = False) -> str:
     statement, measure = setting.statement, setting.data["measure"]
     if setting.data["take"] == "last":
         return expected(statement, setting.quantity(measure, setting.after_rounds("k")))
@@ -163,7 +167,9 @@ def left_side(setting: Setting) -> str:
         counted = rf"0 < t \le {steps}" if Key.MEAN_OVER in setting.data else f"t < {steps}"
         return rf"\frac1{{{steps}}} \sum_{{{counted}}} " + summand(statement, setting.quantity(measure, "t"))
     rounds = setting.data.get(Key.MEAN_OVER, "j<k").replace("<=", r" \le ")
-    return rf"\frac1k \sum_{{{rounds}}} " + summand(statement, setting.quantity(measure, setting.after_rounds("j")))
+    total = rf"\sum_{{{rounds}}}"
+    mean = rf"\frac1{{{total} \rho^{{-j}}}} {total} \rho^{{-j}}\," if is_weighted else rf"\frac1k {total} "
+    return mean + summand(statement, setting.quantity(measure, setting.after_rounds("j")))
 
 
 # --- the proof -------------------------------------------------------------------------------------------------------
@@ -174,7 +180,7 @@ def proof(setting: Setting, lyapunov: Sequence[Block], descent: Descent, details
 
     ``details`` give the multipliers of these inequalities.  Without them, the page cites the certificate.
     """
-    writer = _Last(setting, descent) if descent.factor else _Mean(setting, descent)
+    writer = _Last(setting, descent) if setting.data["take"] == "last" else _Mean(setting, descent)
     unit = "steps" if setting.steps == 1 else f"rounds of ${setting.steps}$ steps"
     source = "The details follow below." if details else SUPPLEMENT
     opening = Paragraph(f"Write $V_k$ for $V$ after $k$ {unit}. {CHECKED} {source} {writer.scope()},")
@@ -206,7 +212,8 @@ class _Mean(_Writer):
 
     def inequalities(self) -> Iterator[str]:
         E, descent = self.E, self.descent
-        yield rf"{E}V_{{k+1}} + {self._gain()} \le {_plus(f'{E}V_k', descent.cost)},"
+        before = rf"\rho\,{E}V_k" if descent.factor else f"{E}V_k"
+        yield rf"{E}V_{{k+1}} + {self._gain()} \le {_plus(before, descent.cost)},"
         yield rf"{_plus(f'{E}V_k', descent.slack)} \ge 0,"
         earlier = rf"{E}V_{descent.first} + \textstyle\sum_{{k<{descent.first}}} {self._gain()}"
         yield rf"{earlier if descent.first else 'V_0'} \le {descent.start}."
@@ -221,6 +228,11 @@ class _Mean(_Writer):
         return rf"\tfrac1{{{steps}}} \textstyle\sum_{{{counted}}} {measured}"
 
     def conclusion(self) -> str:
+        if self.descent.factor:
+            return (
+                r"Multiply (1) for round $j$ by $\rho^{-j}$, and add over $j < k$. "
+                "Bound the last $V$ by (2) and the first by (3), and divide by the sum of the weights."
+            )
         if self.descent.first:
             return "Add (3), and (1) for the other rounds before $k$. Bound the last $V$ by (2), and divide by $k$."
         return "Add (1) over the first $k$ rounds, bound the last $V$ by (2) and the first by (3), and divide by $k$."

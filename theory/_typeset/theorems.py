@@ -55,9 +55,14 @@ def rate_theorem(statement: Statement, bound: Bound, size: str = "") -> Environm
         factor = numbers.factor(bound.factor, digits=FACTOR_DIGITS)
         base = f"({factor})" if r"\cdot" in factor else factor
         right = rf"{base}^k \cdot " + (f"({start})" if bound.offset else start)
+    weight = numbers.exactly(Fraction(bound.factor)) if statement.data["take"] == "mean" and bound.factor < 1 else ""
+    if weight:
+        right = rf"\frac{{(1 - \rho)({start})}}{{\rho^{{-k}} - 1}}"
     floor = f" + {numbers.bound(bound.floor)}" if bound.floor else ""
     last = numbers.bound(bound.last_round, ROUND_FLOOR) if math.isfinite(bound.last_round) else ""
-    return theorem(Setting(statement), right + floor, first_round=bound.first_round, last_round=last, start=size)
+    return theorem(
+        Setting(statement), right + floor, first_round=bound.first_round, last_round=last, start=size, weight=weight
+    )
 
 
 def contraction_theorem(statement: Statement, lower: float, upper: float, checked: bool = False) -> list[Block]:

@@ -14,7 +14,7 @@ Hypotheses.  ``shapes.py`` tests the first, and the code below names the others.
     sum            For each call, a place starts at 0 and moves by v - arrival.
     potential      p is 0 at the start.  It is always 0 if the delays vary.
     slow           A storage's factor r has tau (1 - r) <= 1/4.  By Bernoulli's inequality, r^-tau <= kappa = 4/3.
-                   For a mean, r and kappa are 1.
+                   For a plain mean, r and kappa are 1.
     storages       If both descents have the same multipliers of these conditions, r is the factor of V.  Otherwise
                    each has the factor of its own function.
     arrivals       With the lag tau, the delay is fixed, and the measure reads means that only arrivals move.

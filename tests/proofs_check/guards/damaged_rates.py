@@ -112,7 +112,8 @@ PROOFS = Table(
     RATE,
     [
         ("potentials go with calls of delay", {"potentials": script()}),
-        ("a mean has the factor 1", {"take": "mean"}),
+        ("a mean has the factor 1", {"take": "mean_of_steps"}),
+        ("a weighted mean has one factor", {"take": "mean", "functions": [V, V]}),
         ("a factor between 0 and 1", {"functions.0.factor": "1"}),
         ("the second factor lies below", {"functions": [V, V]}),
         ("leaves the stated spans", {"spans.0": [], "steps.0.vectors.1": X}),

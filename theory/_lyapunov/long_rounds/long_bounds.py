@@ -65,6 +65,8 @@ class LongBounds(Bounds):
     def at_share(self, share: float, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
         return super().at_share(min(share, LARGEST_SHARE), near, accuracy)
 
+    hastily = at_share  # its solver makes one try in any case
+
 
 def _checked(question: Question, take: Take, goal: Goal, ahead: int) -> LongBounds:
     chained = ChainedRound(question, ahead)

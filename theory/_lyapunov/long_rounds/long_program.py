@@ -43,9 +43,11 @@ from verify_rates.theory._lyapunov.proof.rate_program import Proof, RateProgram,
 from verify_rates.theory._sdp.conic import Conic
 from verify_rates.theory._sdp.margin_choice import Pencil, margin_choice
 from verify_rates.theory._sdp.search import Inequality, Search
+from verify_rates.theory._sdp.work_limit import spend
 from verify_rates.theory._symbolic.scripts.random_round import Condition, Letter, Name
 from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO
 
+WORK_OF_UNKNOWN = 3e-4  # counted seconds of a solve
 Names = dict[Name, Fraction]
 
 
@@ -380,6 +382,7 @@ class LongProgram(RateProgram):
 
     def _solved(self, cost: np.ndarray, limits: list[np.ndarray], accuracy: float) -> Proof | None:
         _, _, weight, constant = self._rows
+        spend(WORK_OF_UNKNOWN * len(cost))
         point = margin_choice(self.search, cost, limits or [weight - constant], accuracy)
         return None if point is None else self.proof_at(point)
 

@@ -58,21 +58,24 @@ FINEST_LOG_STEP = 0.02  # of the step size
 LARGEST_LOGIT = 7.0  # of the share of the progress, while tuning
 
 
-def rounds_to(target: float, factor: float, start: float, floor: float) -> float:
-    """When ``start * factor^k + floor``, or ``start/k + floor`` for the factor 1, reaches the target.
-
-    It is not rounded.
-    """
+def rounds_to(target: float, factor: float, start: float, floor: float, *, is_mean: bool = False) -> float:
+    """When ``start * decay(factor, k) + floor`` reaches the target.  It is not rounded."""
     if not floor < target:
         return math.inf
     if factor == 1:
         return start / (target - floor)
+    if is_mean:
+        return math.log1p(start * (1 - factor) / (target - floor)) / -math.log(factor)
     return math.log((target - floor) / start) / math.log(factor) if start else 0.0
 
 
-def _decay(factor: float, rounds: float) -> float:
-    """What is left of the start of a bound."""
-    return 1 / rounds if factor == 1 else factor**rounds
+def decay(factor: float, rounds: float, *, is_mean: bool = False) -> float:
+    """What is left of the start of a bound: q^k, or for a mean (1 - q)/(q^-k - 1), which is 1/k at q = 1."""
+    if factor == 1:
+        return 1 / rounds
+    if is_mean:
+        return factor**rounds * (1 - factor) / -math.expm1(rounds * math.log(factor))
+    return factor**rounds
 
 
 @dataclass(frozen=True)
@@ -97,7 +100,8 @@ class Goal:
         if self.target is not None:
             return program.soonest(self.target, accuracy)
         if self.rounds is not None:
-            return program.least(max(LEAST_START_WEIGHT, _decay(q, self.rounds)), accuracy)
+            left = decay(q, self.rounds, is_mean=program.shape.is_weighted)
+            return program.least(max(LEAST_START_WEIGHT, left), accuracy)
         proof = program.least(start_weight, accuracy)
         if proof and proof.floor < LEAST_START_WEIGHT * proof.start and not proof.holds:
             return program.least(ROOMY_START_WEIGHT, accuracy)
@@ -114,14 +118,15 @@ class Goal:
         if proof is None:
             return math.inf
         D = float(proof.program.round.question.initial_value)
-        return self.cost_of(float(proof.factor), float(proof.start), float(proof.floor), D)
+        is_mean = proof.program.shape.is_weighted
+        return self.cost_of(float(proof.factor), float(proof.start), float(proof.floor), D, is_mean=is_mean)
 
-    def cost_of(self, q: float, start: float, floor: float, D: float) -> float:
+    def cost_of(self, q: float, start: float, floor: float, D: float, *, is_mean: bool = False) -> float:
         """The same for the numbers of a bound."""
         if self.target is not None:
-            return max(FEWEST_ROUNDS, rounds_to(self.target, q, start, floor))
+            return max(FEWEST_ROUNDS, rounds_to(self.target, q, start, floor, is_mean=is_mean))
         if self.rounds is not None:
-            return floor + start * _decay(q, self.rounds)
+            return floor + start * decay(q, self.rounds, is_mean=is_mean)
         return (floor + NEGLIGIBLE_FLOOR * D) * start**START_EXPONENT / (1 - q or 1)
 
 
@@ -131,8 +136,8 @@ class Fastest(Goal):
     def solve(self, program: RateProgram, start_weight: float, accuracy: float) -> Proof | None:
         return program.least_start(accuracy)
 
-    def cost_of(self, q: float, start: float, floor: float, D: float) -> float:
-        return max(FEWEST_ROUNDS, rounds_to(FALL * D, q, start, 0.0))
+    def cost_of(self, q: float, start: float, floor: float, D: float, *, is_mean: bool = False) -> float:
+        return max(FEWEST_ROUNDS, rounds_to(FALL * D, q, start, 0.0, is_mean=is_mean))
 
 
 def balancing_weight(proof: Proof) -> float:
@@ -171,6 +176,12 @@ class Bounds:
         if not self.quadratics.give_lower_ends:
             return None
         return max(self.quadratics.floor(self.take), self.quadratics.sampled_floor(self.take))
+
+    @property
+    def may_weigh(self) -> bool:
+        """Whether a mean may have a factor below 1."""
+        is_strongly_convex = self.round.setting.minimiser and not self.round.world().is_flat
+        return self.take is Take.MEAN and is_strongly_convex and not self.round.first_rounds
 
     @property
     def _band(self) -> int:
@@ -237,8 +248,8 @@ class Bounds:
         return replace(self._first_program, shape=shape, patient=False)
 
     def hastily(self, share: float, near: Proof | None = None, accuracy: float = ACCURACY) -> Proof | None:
-        """As ``at_share``, but the solver gets no second try."""
-        if self.take is not Take.LAST:
+        """As ``at_share``, but the solver gets no second try.  A mean has weights unless the share is 0."""
+        if not share:
             return self._best_of(map(self._hasty, self.shapes(ONE)), near, accuracy)
         if self.likely_factor >= 1:
             return None

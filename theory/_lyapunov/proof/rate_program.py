@@ -7,6 +7,7 @@
 B and C are linear in the constants of noise and heterogeneity, which the code calls *letters*.  The descents leave the
 floor C/(1 - q).  For a mean over the rounds, V >= 0 and  E V+ + measure <= V + C  give  start/k + floor.  For example,
 SGD on one worker with gamma <= 2/(L + mu) has V = |x - x*|^2, q = (1 - gamma mu)^2 and C = gamma^2 sigma2.
+With  E V+ + measure <= q V + C,  the mean has the weights q^-j, and (1 - q)/(q^-k - 1) takes the place of 1/k.
 
 V is a weighted sum of function values and of products of *features*, which are vectors of the state and gradients.  A
 ``Shape`` fixes q, so all inequalities are linear in these weights.  ``RateProgram`` builds them in ``_above``,
@@ -70,7 +71,7 @@ class Shape(NamedTuple):
 
     Attributes
     ----------
-    factors : q, and perhaps a faster one.  It is 1 for a mean.
+    factors : q, and perhaps a faster one.  It is 1 for a mean without weights.
     lag : V bounds the measure so many rounds later, and the bound holds from then on.  This suits a delay.
         A mean with the lag 1 is taken after the steps, not before them.
     band : a point is compared with so many neighbours.
@@ -82,6 +83,11 @@ class Shape(NamedTuple):
     lag: int = 0
     band: int = 1
     two_storages: bool = False
+
+    @property
+    def is_weighted(self) -> bool:
+        """Whether it bounds a mean in which round j has the weight q^-j."""
+        return self.take is not Take.LAST and self.factors[0] != 1
 
 
 class Claimed(NamedTuple):
@@ -341,7 +347,7 @@ class RateProgram:
             after = [total + probability * part for total, part in zip(after, self._parts(world, end), strict=True)]
             expected_gain += probability * gain
             moves += [end[k] - places[k] for k in self.round.heard]
-        kappa = DISCOUNT if self.shape.take is Take.LAST else ONE
+        kappa = DISCOUNT if self.shape.take is Take.LAST or self.shape.is_weighted else ONE
         in_flight = list(self.round.in_flight(world, (places, end), kappa)) if self.round.has_storage else []
         if self.shape.take is not Take.LAST or self.shape.lag:  # V need not hold the sum itself
             in_flight = [one for one in in_flight if not one.before.terms]
@@ -383,9 +389,12 @@ class RateProgram:
         key = self.shape._replace(factors=(ONE,) * len(self.shape.factors))
         if key not in self.shared:
             self.shared[key] = [self._above(), *self._starts()]
+        shared = self.shared[key]
+        if self.shape.is_weighted and self.round.has_storage:  # its conditions are not those of a plain mean
+            key = self.shape
         if key not in self.traced:
             self.traced[key] = list(map(self._trace, self.round.choices))
-        return [*self.shared[key], *(one for law in self.traced[key] for one in self._descents(law))]
+        return [*shared, *(one for law in self.traced[key] for one in self._descents(law))]
 
     @property
     def _tied_letters(self) -> list[Letter]:
@@ -418,7 +427,7 @@ class RateProgram:
     def _shares(self) -> _Shares:
         tied = [ZERO] * ((len(self.round.choices) - 1) * len(self.shape.factors))
         if self.shape.take is not Take.LAST:
-            return _Shares(start=[ONE, ONE, ZERO, *tied], floor=[ZERO, ZERO, ONE, *tied])
+            return _Shares(start=[ONE, ONE, ZERO, *tied], floor=[1 - self.shape.factors[0], ZERO, ONE, *tied])
         q, *faster = self.shape.factors
         of_descents = [1 / (1 - q)]
         for r in faster:

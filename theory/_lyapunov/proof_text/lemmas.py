@@ -15,7 +15,7 @@ import math
 
 from verify_rates.solvers._operators.builtin_operators import Share
 from verify_rates.theory._lyapunov.adam.long_run import LARGE_ROOT, LEAST_EPS, LOGARITHM
-from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.proof.rate_program import Shape, Take
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.scripts.script import Word
@@ -188,19 +188,20 @@ def _of_the_long_run() -> str:
     return text.replace("@root", str(LARGE_ROOT)).replace("@logarithm", str(LOGARITHM))
 
 
-def lemmas_of(scripted: ScriptedRound, take: Take, storages: int = 1, is_for_every_H: bool = False) -> list[Block]:
+def lemmas_of(scripted: ScriptedRound, shape: Shape, storages: int = 1, is_for_every_H: bool = False) -> list[Block]:
     """Those that the proof about this round uses."""
     texts = []
+    is_plain_mean = shape.take is not Take.LAST and not shape.is_weighted
     if scripted.setting.summed is not None:
-        texts.append(_of_local_steps(scripted, take is Take.MEAN_OF_STEPS, is_for_every_H))
+        texts.append(_of_local_steps(scripted, shape.take is Take.MEAN_OF_STEPS, is_for_every_H))
     if scripted.keeps_sums:
-        delays = _of_delays(take is not Take.LAST, scripted.setting.any_delays) + SECOND_STORAGE * (storages > 1)
+        delays = _of_delays(is_plain_mean, scripted.setting.any_delays) + SECOND_STORAGE * (storages > 1)
         texts.append(f"{delays} {_reference('D1', 'D2')}")
     if scripted.reads_stale:
-        reads = _of_delays(take is not Take.LAST, False, STALE) + SECOND_STORAGE * (storages > 1)
+        reads = _of_delays(is_plain_mean, False, STALE) + SECOND_STORAGE * (storages > 1)
         texts.append(f"{reads} {_reference('W1', 'W2', 'D2')}")
     if scripted.setting.is_directed:
-        texts.append(_of_directed_graph(scripted, take is not Take.LAST))
+        texts.append(_of_directed_graph(scripted, is_plain_mean))
     if scripted.setting.mask:
         texts.append(f"{MASK} {_reference('M')}")
     if any(isinstance(operator, Share) for operator, _ in scripted.operators):

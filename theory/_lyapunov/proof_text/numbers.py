@@ -92,7 +92,7 @@ def bound_from(proof: Proof, costs: Costs) -> tuple[Fraction, Fraction, Fraction
     constant, offset = (sum(parts, ZERO) for parts in zip(*costs.starts, strict=True))
     first, *second = (descent.rest for descent in costs.descents)
     if proof.program.shape.take is not Take.LAST:
-        return constant, offset + costs.above.rest, first
+        return constant, offset + costs.above.rest, first + (1 - proof.factor) * costs.above.rest
     q, *faster = proof.program.shape.factors
     level = first / (1 - q)
     for r, cost in zip(faster, second, strict=True):
@@ -117,6 +117,8 @@ def printed_costs(proof: Proof, stated: Bound) -> Costs:
 def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound, one_page: bool) -> Environment:
     """The proof of the theorem that states these numbers.  With ``one_page``, a long V stays in the certificate."""
     program, costs = proof.program, printed_costs(proof, stated)
+    if program.shape.is_weighted and stated.factor != proof.factor:
+        raise Unsupported("a written proof for weights with so many digits; its certificate proves it")
     letter = page.size_of_start(setting.statement)
 
     def text(cost: Cost) -> str:
@@ -128,13 +130,13 @@ def proof_at_numbers(setting: Setting, proof: Proof, stated: Bound, one_page: bo
     descent = page.Descent(
         start=starts[0],
         cost=text(costs.descents[0]),
-        factor=q if program.shape.take is Take.LAST else "",
+        factor=q if program.shape.take is Take.LAST or program.shape.is_weighted else "",
         slack=text(costs.above),
         lag=program.shape.lag,
         first=program.round.first_rounds,
         faster=page.Faster(faster[0], starts[1], text(costs.descents[1])) if faster else None,
     )
-    lemmas = lemmas_of(program.round, program.shape.take)
+    lemmas = lemmas_of(program.round, program.shape)
     return page.proof(setting, [*lemmas, *_definition(setting, proof, one_page)], descent)
 
 

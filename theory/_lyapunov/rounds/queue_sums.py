@@ -7,7 +7,7 @@ items *in flight*, with S+ = S + item - arrival, and the arrival is an unknown v
 
 are false in a single round.  They hold in the sum over the rounds t with the weights q^-t, where q is the factor of
 the rate, and that is enough for a descent.  Here kappa = 4/3 needs tau (1 - q) <= 1/4; for tau = 100, q >= 0.9975.
-For a mean over the rounds, q and kappa are 1.  ``_checker/steps/queues.py`` has all five inequalities, as lemmas.
+For a mean without weights, q and kappa are 1.  ``_checker/steps/queues.py`` has all five inequalities, as lemmas.
 
 ``SummedRound._require_plain_queues`` tests their hypotheses.  ``potentials`` finds a vector p of the state, such as
 the error memory, with which item + next p - p holds only gradients.  ``in_flight`` splits S + p into gradients, noises

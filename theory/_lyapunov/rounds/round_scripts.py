@@ -124,6 +124,7 @@ class WrittenRound(Places):
     item_by_item: bool = False
     copies: tuple[str, ...] = field(default=(), kw_only=True)
     long_run: bool = field(default=False, kw_only=True)
+    as_one_sum: bool = field(default=False, kw_only=True)  # a short queue too, which is quicker and less tight
     max_steps: ClassVar[int] = MAX_STEPS  # of a round
     max_delay: ClassVar[int] = MAX_DELAY
 
@@ -192,7 +193,7 @@ class WrittenRound(Places):
         tau = getattr(self.question.hyper, "tau", 0)
         most_choices = MAX_CHOICES if self.setting.summed is None else 1  # a summed round has one script
         most = most_choices - 1 if self.setting.any_delays else MAX_DELAY
-        return self.has_queue and (not isinstance(tau, int) or (tau > most and self.may_keep_sums))
+        return self.has_queue and (self.as_one_sum or not isinstance(tau, int) or (tau > most and self.may_keep_sums))
 
     @property
     def may_keep_sums(self) -> bool:

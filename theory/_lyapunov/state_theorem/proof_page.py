@@ -192,7 +192,7 @@ def proof_of_page(wording: Wording, proof: ParametricProof, template: Template) 
     elif smaller:
         opening += f" The region is cut into {len(proof.charts)} parts with their own weights."
     storages = len(program.shape.factors) if program.shape.two_storages else 1
-    lemmas = lemmas_of(program.round, program.shape.take, storages, is_for_every_H=bool(wording.said.every_H))
+    lemmas = lemmas_of(program.round, program.shape, storages, is_for_every_H=bool(wording.said.every_H))
     descent, limits = _descent(wording, own, letters)
     notation = Notation(letters.exactly, letters.of_place, letters.ratios, letters.definitions)
     details = details_of_proof(setting, own, notation) if definition and not wording.said.decreasing else []

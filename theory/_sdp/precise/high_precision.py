@@ -29,7 +29,9 @@ from scipy.linalg.lapack import dgesvd, dtrtri
 from verify_rates.theory._sdp.cones import Cones, balancing, congruence, smat, triangle
 from verify_rates.theory._sdp.precise.balls import doubles, working
 from verify_rates.theory._sdp.status import SolveStatus
+from verify_rates.theory._sdp.work_limit import spend
 
+WORK_OF_STEP, WORK_OF_ENTRY, WORK_OF_READING = 2.5e-3, 1.9e-7, 1e-5  # counted seconds; the last two are for each entry
 BITS = 512
 MAX_ITERATIONS = 250  # along the path
 ITERATIONS_PER_DIGIT = 6  # of a residual that is removed
@@ -280,6 +282,7 @@ class _View:
 
     def _round(self) -> None:
         """Take the doubles from the exact data."""
+        spend(WORK_OF_READING * sum(part.nrows() * part.ncols() for part in self.exact))
         self._start_from(np.vstack([doubles(part) for part in self.exact]))
 
     def _start_from(self, M: np.ndarray) -> None:
@@ -310,6 +313,7 @@ class _View:
 
     def _normalise(self, M: np.ndarray, R: np.ndarray) -> None:
         """Change the unknowns so that B is orthonormal and orthogonal to h.  R is B's triangular factor."""
+        spend(WORK_OF_STEP + WORK_OF_ENTRY * M.size)
         inverse = dtrtri(R)[0] if R.size else R
         T = np.eye(M.shape[1])
         T[:-1, :-1] = inverse

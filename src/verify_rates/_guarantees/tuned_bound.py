@@ -1,0 +1,302 @@
+"""From a run to its bounds, at its own learning rate or at the one whose bound reaches a target soonest.
+
+With strong convexity there are two bounds on the gap.  That on the last iterate says more, but its floor has a factor
+L/mu.  That on a weighted mean has none, and takes only two solves.  So the search goes through the means first.  It
+proves a last iterate only where the mean reaches the target, and where quadratics leave it a chance to win.
+
+``_descend`` goes down the round values 5, 2, 1, 0.5, ...  The limits on its work are counted, and not timed.
+"""
+
+from __future__ import annotations
+
+import enum
+import math
+from collections.abc import Callable, Collection, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+from functools import cached_property
+from typing import NamedTuple, cast
+
+from verify_rates._guarantees.assumptions import ClassOfRun, Refuted, Unmet
+from verify_rates._guarantees.noise_choice import LOW_FLOOR
+from verify_rates._guarantees.run_rate import (
+    TRIAL_RATE,
+    Form,
+    class_of_run,
+    forms_to_bound,
+    prove_quickly,
+    prove_rate,
+    questions_of,
+    why_no_bound,
+)
+from verify_rates._runs import repeated
+from verify_rates._support.progress import doing
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.history import Setup
+from verify_rates.solvers._step_inspection import every_word
+from verify_rates.theory._lyapunov.answers import Obstacle, Status
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._sdp.work_limit import at_most
+
+LONGEST_STEP = 1.9  # times 1/L; at 2, gradient descent neither diverges nor has a proof
+DECADES = 8  # below 1/L; a smaller learning rate would not move the run
+MAX_PROOFS = 8
+SKIP_AFTER_FAILURE = 0.3  # of the learning rate: the next round value seldom has a proof either
+MEAN_MUST_GAIN = 2  # the last iterate decides, unless the mean is so many times faster
+FAR_BEHIND = 2  # a larger learning rate whose mean is so many times slower than the best is given up
+STALLED = 0.9  # a floor that keeps this share has stopped falling
+ETA_DIVISOR, LEAST_ETA = 5, 1e-4
+ALL_WORK, WORK_ON_MEANS, WORK_ON_LAST = 20, 9, 5  # in counted seconds; the last is for one proof
+INCURABLE = (Obstacle.CONSENSUS, Obstacle.BOUNDED_STEP, Obstacle.GRADIENTS)  # by a smaller learning rate
+OUT_OF_WORK = "the search reached its limit of work; a given learning rate gets a longer one"
+REFUSALS = (Unmet, Unsupported, UsageError)
+
+
+class Remedy(enum.Enum):
+    """What gives a bound that reaches the target.  It is named only if a proof shows that it does."""
+
+    NONE = enum.auto()
+    SMALLER_RATE = enum.auto()
+    LARGER_BATCH = enum.auto()
+
+
+class Bounds(NamedTuple):
+    """What is proved about a run.  The ``initial_value`` of each statement is the run's D or F0.
+
+    Attributes
+    ----------
+    hyper : the values that the search chose; empty if none was open, or no bound reaches the target.
+    last : on the last iterate, or without strong convexity on the running mean.  It need not reach the target.  Its
+        measure may be another than the wanted one: the distance, or a norm that suits the step, as for Muon.
+    averaged : on the mean gap at the starts or the ends of the rounds, perhaps with weights.
+    why : why ``last`` is missing.
+    """
+
+    hyper: dict[str, float]
+    last: Rate | None
+    averaged: Rate | None
+    why: str = ""
+    remedy: Remedy = Remedy.NONE
+
+
+def tuned_bound(
+    setup: Setup,
+    measure: str,
+    share: float,
+    *,
+    open_names: Collection[str] = (),
+    rounds: int | None = None,
+    last_only: bool = False,
+) -> Bounds:
+    """Return the bounds of a run, whose target is this share of its initial error.  Refuted if a declaration is wrong.
+
+    The learning rate is searched if it is among ``open_names``, and an open ``eta`` of gossip may then be lowered.
+    Otherwise ``last`` is made for a run of so many ``rounds``.  With ``last_only``, no mean of the gap counts.
+    """
+    setup = setup.as_it_ran()
+    name = learning_rate_name(setup)
+    if name in open_names:
+        setup = replace(setup, hyper=setup.hyper | {str(name): 1.0})  # the class is the same for every value
+    try:
+        of_run = class_of_run(setup)
+        forms = forms_to_bound(setup, of_run, measure)
+        search = _Search(setup, of_run, forms[0], share, forms[0] == ("function_gap", Take.LAST) and not last_only)
+        if name not in open_names:
+            return search.at_given_rate(forms, rounds)
+        with at_most(ALL_WORK):
+            found = search.tuned(may_lower_eta="eta" in open_names and "mixing" in of_run.arguments)
+            if not (found.hyper or of_run.convex or len(forms) == 1):
+                found = replace(search, form=forms[1]).tuned(may_lower_eta=False)
+        return found
+    except Refuted:
+        raise
+    except REFUSALS as why:
+        return Bounds({}, None, None, str(why).rstrip("."))
+
+
+def learning_rate_name(setup: Setup) -> str | None:
+    return next((name for name in ("lr", "gamma") if name in setup.hyper), None)
+
+
+@dataclass
+class _Search:
+    """The bounds of one run at several learning rates."""
+
+    setup: Setup
+    of_run: ClassOfRun
+    form: Form
+    share: float
+    wants_mean: bool
+    is_costly: bool = False
+    means: dict[float, Rate] = field(default_factory=dict, init=False)
+    lasts: dict[float, Rate] = field(default_factory=dict, init=False)
+
+    @property
+    def name(self) -> str:
+        return learning_rate_name(self.setup) or ""
+
+    def at(self, gamma: float) -> Setup:
+        return replace(self.setup, hyper=self.setup.hyper | {self.name: gamma}) if self.name else self.setup
+
+    @cached_property
+    def target(self) -> float:
+        measure, _ = self.form
+        first_step = repeated(self.at(TRIAL_RATE), steps=1, measure=measure, every=1, seeds=1)
+        return self.share * float(first_step.values[measure][0, 0])
+
+    @property
+    def longest_step(self) -> float:
+        L = (self.of_run.at_minimiser or self.of_run.arguments).get("L") or self.setup.problem.constants.L_max
+        if not (0 < self.target < math.inf and 0 < L < math.inf):
+            raise Unmet("the initial error and the smoothness must be positive and finite")
+        return LONGEST_STEP / L
+
+    def rounds(self, proved: Rate | None) -> float:
+        return proved.rounds_to(self.target) if proved else math.inf
+
+    def fastest(self, rates: Collection[Rate]) -> Rate | None:
+        return min((one for one in rates if self.rounds(one) < math.inf), key=self.rounds, default=None)
+
+    def mean(self, gamma: float) -> Rate:
+        if gamma not in self.means:
+            self.means[gamma] = prove_quickly(self.at(gamma), self.of_run, (self.form[0], Take.MEAN), self.target)
+        return self.means[gamma]
+
+    def averaged(self, gamma: float) -> Rate | None:
+        with suppress(*REFUSALS), at_most(WORK_ON_MEANS):
+            return self.mean(gamma) if self.wants_mean and self.mean(gamma).ok else None
+        return None
+
+    def last(self, gamma: float) -> Rate:
+        """Ask ``rate``.  Once that has been too costly, make the bounds for the target alone."""
+        if gamma not in self.lasts and not self.is_costly:
+            with at_most(WORK_ON_LAST):
+                self.lasts[gamma] = prove_rate(self.at(gamma), self.of_run, [self.form], None, self.target, hasty=True)
+        if gamma not in self.lasts:
+            self.is_costly = True
+            self.lasts[gamma] = prove_quickly(self.at(gamma), self.of_run, self.form, self.target)
+        return self.lasts[gamma]
+
+    def promising_last(self, gamma: float, to_beat: float) -> Rate | None:
+        """Prove the last iterate, unless quadratics show that it cannot reach the target in fewer rounds."""
+        with suppress(*REFUSALS):
+            questions = questions_of(self.at(gamma), self.of_run, self.form, self.target)
+            if all(one.fewest_rounds >= to_beat for one in questions):
+                return questions[0].failure
+        return self.last(gamma)
+
+    def at_given_rate(self, forms: list[Form], rounds: int | None) -> Bounds:
+        gamma = cast(float, self.setup.hyper.get(self.name, 0.0))
+        proved = prove_rate(self.setup, self.of_run, forms, rounds, None if rounds else self.target)
+        found = Bounds({}, proved if proved.ok else None, self.averaged(gamma), why_no_bound(proved))
+        form = proved.statement["measure"], self.form[1]
+        own = replace(self, form=form, wants_mean=False) if proved.ok and form != self.form else self
+        if min(own.rounds(proved), self.rounds(found.averaged)) < math.inf or proved._obstacle in INCURABLE:
+            return found
+        with suppress(*REFUSALS), at_most(WORK_ON_MEANS):
+            prove = (lambda gamma, _: own.mean(gamma)) if own.wants_mean else own.promising_last
+            smaller = _descend(prove, min(SKIP_AFTER_FAILURE * gamma, own.longest_step), own.target) if gamma else ()
+            if any(own.rounds(one) < math.inf for one in smaller):
+                return found._replace(remedy=Remedy.SMALLER_RATE)
+        return found._replace(remedy=own.remedy_for_floor(proved))
+
+    def remedy_for_floor(self, proved: Rate) -> Remedy:
+        """The same proof holds for less noise, and its part of the floor falls in proportion."""
+        is_noise = proved.floor - proved.noise_floor < self.target <= proved.floor
+        return Remedy.LARGER_BATCH if is_noise and getattr(self.setup.problem, "batch", None) else Remedy.NONE
+
+    def tuned(self, *, may_lower_eta: bool) -> Bounds:
+        method = self.setup.method
+        if "sqrt" in every_word(method, method.hypers(**self.setup.hyper)):
+            raise Unmet("the bounds of steps like Adam's are too weak to choose a learning rate")
+        tried = self._try_rates()
+        best = self.fastest(tried)
+        mean = self.fastest(self.means.values()) if self.wants_mean else None
+        if mean and MEAN_MUST_GAIN * self.rounds(mean) < self.rounds(best):
+            return self._beside_mean(mean)
+        if best:
+            gamma = best.hyper[self.name]
+            return Bounds({self.name: gamma}, self._or_of_other_class(best), self.averaged(gamma))
+
+        failures = tried or [one for one in self.means.values() if self.rounds(one) == math.inf]
+        eta = float(f"{cast(float, self.setup.hyper['eta']) / ETA_DIVISOR:.1g}") if may_lower_eta else 0
+        if eta >= LEAST_ETA and failures:
+            weaker = replace(self, setup=replace(self.setup, hyper=self.setup.hyper | {"eta": eta}))
+            if (found := weaker.tuned(may_lower_eta=True)).hyper:
+                return found._replace(hyper={"eta": eta} | found.hyper)
+        return self._without_bound(failures)
+
+    def _try_rates(self) -> list[Rate]:
+        """Fill ``means``, and return the attempts at the last iterate."""
+        largest, to_beat = self.longest_step, math.inf
+        if self.of_run.strongly_convex:
+            with suppress(*REFUSALS), at_most(WORK_ON_MEANS):
+                list(_descend(lambda gamma, _: self.mean(gamma), largest, self.target))
+                question = questions_of(self.setup, self.of_run, self.form, self.target)[0]
+                if question.summed() is question:  # then a bound on the last iterate implies one on the mean
+                    slow = FAR_BEHIND * self.rounds(self.fastest(self.means.values()))
+                    largest = max((gamma for gamma, one in self.means.items() if self.rounds(one) < slow), default=0)
+        if self.wants_mean:
+            to_beat = MEAN_MUST_GAIN * self.rounds(self.fastest(self.means.values()))
+        tried: list[Rate] = []
+        with at_most(ALL_WORK):
+            tried += _descend(lambda gamma, best: self.promising_last(gamma, min(best, to_beat)), largest, self.target)
+        return tried
+
+    def _or_of_other_class(self, best: Rate) -> Rate:
+        """The search skips the second class of noise after a low floor, but that class may still be a little faster."""
+        setup, other = self.at(best.hyper[self.name]), replace(self.of_run, at_minimiser=None)
+        if self.of_run.at_minimiser and 0 < best.floor < LOW_FLOOR * self.target and not self.is_costly:
+            with suppress(*REFUSALS), at_most(WORK_ON_LAST):
+                if questions_of(setup, other, self.form, self.target)[0].fewest_rounds <= self.rounds(best) - 1:
+                    return min(best, prove_rate(setup, other, [self.form], None, self.target), key=self.rounds)
+        return best
+
+    def _beside_mean(self, mean: Rate) -> Bounds:
+        gamma = mean.hyper[self.name]
+        found = Bounds({self.name: gamma}, None, mean, OUT_OF_WORK)
+        with at_most(ALL_WORK):
+            proved = self.last(gamma)
+            return found._replace(last=proved if proved.ok else None, why=why_no_bound(proved))
+        return found
+
+    def _without_bound(self, failures: list[Rate]) -> Bounds:
+        lowest = min(reversed(failures), key=lambda one: one.floor, default=None)
+        if lowest is None or lowest.status is Status.DIVERGES:
+            return Bounds({}, None, None, "no learning rate with a bound was found within the search's limits")
+        if not lowest.ok:
+            return Bounds({}, None, None, why_no_bound(lowest))
+        why = f"the lowest floor of the bounds that were tried is {lowest.floor:.3g}, and the target {self.target:.3g}"
+        return Bounds({}, None, None, why, self.remedy_for_floor(lowest))
+
+
+def _descend(prove: Callable[[float, float], Rate | None], largest: float, target: float) -> Iterator[Rate]:
+    """Yield the bounds at ever smaller round learning rates, for as long as they may reach the target sooner.
+
+    ``prove`` gets a learning rate and the rounds to beat.  It returns None if it rules that out without a solve.
+    """
+    top = math.floor(math.log10(largest or 1))
+    proofs, fewest, excess = 0, math.inf, math.inf
+    for gamma in (float(f"{digit}e{top - decade}") for decade in range(DECADES + 1) for digit in (5, 2, 1)):
+        if gamma > largest:
+            continue
+        doing(f"looking for a bound at the learning rate {gamma:g}")
+        proved = prove(gamma, fewest)
+        rounds = proved.rounds_to(target) if proved else math.inf
+        if proved:
+            yield proved
+        if rounds >= fewest and fewest < math.inf:
+            return
+        if proved is None or proved.status is Status.DIVERGES:
+            continue
+        proofs += 1
+        has_stalled = proved.ok and proved.floor - target > STALLED * excess
+        if rounds <= 1 or has_stalled or proved._obstacle in INCURABLE or proofs == MAX_PROOFS:
+            return
+        if rounds < math.inf:
+            fewest = rounds
+        elif proved.ok and proved.floor:  # a floor seldom falls faster than gamma^2
+            largest, excess = gamma * math.sqrt(target / proved.floor), proved.floor - target
+        else:
+            largest = gamma * SKIP_AFTER_FAILURE

@@ -1,0 +1,129 @@
+"""A bound that is made for one target at one step size, by a few quick solves.  Searches need dozens of these.
+
+:func:`verify_rates.rate` tries many factors, with many digits.  Here a factor is one of a few *shares* of the progress
+1 - q on the slowest quadratic, and the solver gets no second try.  For a mean, the share 0 stands for equal weights.
+The independent checker accepts every bound all the same.
+
+The cost of a solve grows fast with H and tau.  So a long round counts as one step (``rounds/summed_round.py``), and a
+long queue as the sum of its items (``rounds/queue_sums.py``).  Such a bound is a few times less tight.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import cached_property
+
+from verify_rates._support.threads import one_thread
+from verify_rates.errors import Unsupported
+from verify_rates.solvers.method import Method
+from verify_rates.theory._lyapunov.job import Hyper, Job, Measure, checked_question
+from verify_rates.theory._lyapunov.proof.rate_choice import TUNING_ACCURACY, Bounds, Goal, rounds_to
+from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
+from verify_rates.theory._lyapunov.rate_answer import rate_of
+from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._lyapunov.rounds.copies import OriginMatters
+from verify_rates.theory._lyapunov.rounds.round_question import with_smooth_samples
+
+LONGEST = 10  # steps of a round, or items of a queue, that are treated one by one
+SHARES_OF_LAST = (0.99, 0.85, 0.65, 0.45, 0.15)
+SHARES_OF_MEAN = (0.5, 0.2)  # the weights of textbooks, with q = 1 - gamma mu, have the share 1/2
+FLAT_WEIGHTS = 0.1  # up to this progress in all rounds together, weights save under 3 % of them
+
+
+@dataclass(frozen=True)
+class ToTarget:
+    """A question of ``rate`` with a target.  Its members raise Unsupported where ``rate`` would."""
+
+    job: Job
+    hyper: Hyper
+    target: float
+
+    @classmethod
+    def of(
+        cls, method: Method, hyper: Hyper, problem: Mapping[str, object], measure: Measure, take: str, target: float
+    ) -> ToTarget:
+        question, taken = checked_question(method, hyper, problem, measure, take)
+        return cls(Job(with_smooth_samples(question), taken, None, Goal(target=target)), hyper, target)
+
+    def summed(self, steps: float = LONGEST, items: int = LONGEST) -> ToTarget:
+        """Return the question with sums for a longer round or queue, if their lemmas cover the step."""
+        asked = self.job.asked
+        has_queue = any(kind.is_queue for kind in asked.method.kinds.values())
+        is_late = has_queue and getattr(asked.hyper, "tau", 0) > items
+        if asked.steps > steps or is_late:
+            with suppress(Unsupported):
+                shorter = replace(self, job=replace(self.job, sums_round=asked.steps > steps, sums_queue=is_late))
+                _ = shorter.bounds.round.outcomes, is_late and shorter.bounds.round.potentials  # they refuse steps
+                return shorter
+        return self
+
+    @cached_property
+    def bounds(self) -> Bounds:
+        return self.job.bounds(self.hyper)
+
+    @cached_property
+    def failure(self) -> Rate | None:
+        """The answer, if a quadratic shows without any solve that the method is unstable."""
+        quadratics = self.bounds.quadratics
+        diverges = quadratics.give_lower_ends and quadratics.slowest.factor > 1
+        return rate_of(self.bounds, self.hyper, []) if diverges or quadratics.drift_apart else None
+
+    @property
+    def fewest_rounds(self) -> float:
+        """The rounds of the best bound that quadratics leave possible, by their floor and their factor."""
+        quadratics, asked = self.bounds.quadratics, self.job.asked
+        if self.failure or (self.bounds.floor_lower or 0) >= self.target:
+            return math.inf
+        if not (self.job.take is Take.LAST and quadratics.give_lower_ends and 0 < quadratics.slowest.factor < 1):
+            return 0
+        steepest = replace(quadratics.slowest, curvature=asked.setting.L)
+        start = float(steepest.per_squared_distance(str(asked.measure)) * asked.initial_value)
+        return rounds_to(self.target, quadratics.slowest.factor, start, self.bounds.floor_lower or 0)
+
+    def at_share(self, share: float) -> Rate:
+        return rate_of(self.bounds, self.hyper, [self.bounds.hastily(share, accuracy=TUNING_ACCURACY)])
+
+    @one_thread()
+    def soonest(self) -> Rate:
+        """Return the best bound of a few shares.  If none reaches the target, return one with a low floor."""
+        try:
+            if self.failure:
+                return self.failure
+            for job in self.job.attempts(self.hyper):
+                bounds = self.bounds if job is self.job else job.bounds(self.hyper)
+                proofs = _of_last_state(bounds) if job.take is Take.LAST else _of_mean(bounds)
+                answer = rate_of(bounds, self.hyper, sorted(proofs, key=job.goal.cost))
+                if answer.ok or job.sums_round or job.sums_queue:
+                    break
+        except OriginMatters:
+            if self.job.copies:
+                raise
+            return replace(self, job=self.job.with_copies(self.hyper)).soonest()
+        return answer
+
+
+def _of_last_state(bounds: Bounds) -> list[Proof | None]:
+    """Try ever slower factors, until the bounds get worse."""
+    proofs: list[Proof | None] = [None]
+    for share in SHARES_OF_LAST:
+        proofs.append(bounds.hastily(share, accuracy=TUNING_ACCURACY))
+        if bounds.goal.cost(proofs[-1]) > bounds.goal.cost(proofs[-2]):
+            break
+    return proofs if any(proofs) else [replace(bounds, goal=Goal()).hastily(share, accuracy=TUNING_ACCURACY)]
+
+
+def _of_mean(bounds: Bounds) -> list[Proof | None]:
+    """Try equal weights first.  They have a proof whenever others do, and the least floor."""
+    plain = bounds.hastily(0, accuracy=TUNING_ACCURACY)
+    if plain is None:
+        return [replace(bounds, goal=Goal()).hastily(0, accuracy=TUNING_ACCURACY)]
+    rounds = bounds.goal.cost(plain)
+    if bounds.may_weigh and rounds > 1 and rounds * (1 - bounds.likely_factor) > FLAT_WEIGHTS:
+        for share in SHARES_OF_MEAN:
+            weighted = bounds.hastily(share, accuracy=TUNING_ACCURACY)
+            if bounds.goal.cost(weighted) < rounds:
+                return [weighted, plain]
+    return [plain]
