@@ -19,6 +19,7 @@ from typing import NamedTuple, cast
 
 from verify_rates._guarantees.assumptions import ClassOfRun, Refuted, Unmet
 from verify_rates._guarantees.noise_choice import LOW_FLOOR
+from verify_rates._guarantees.rand_k import with_unbiased_class
 from verify_rates._guarantees.run_rate import (
     TRIAL_RATE,
     Form,
@@ -99,7 +100,7 @@ def tuned_bound(
     if name in open_names:
         setup = replace(setup, hyper=setup.hyper | {str(name): 1.0})  # the class is the same for every value
     try:
-        of_run = class_of_run(setup)
+        of_run = with_unbiased_class(class_of_run(setup), setup)
         forms = forms_to_bound(setup, of_run, measure)
         search = _Search(setup, of_run, forms[0], share, forms[0] == ("function_gap", Take.LAST) and not last_only)
         if name not in open_names:
@@ -168,10 +169,10 @@ class _Search:
             return self.mean(gamma) if self.wants_mean and self.mean(gamma).ok else None
         return None
 
-    def last(self, gamma: float) -> Rate:
+    def last(self, gamma: float, work: float = WORK_ON_LAST) -> Rate:
         """Ask ``rate``.  Once that has been too costly, make the bounds for the target alone."""
         if gamma not in self.lasts and not self.is_costly:
-            with at_most(WORK_ON_LAST):
+            with at_most(work):
                 self.lasts[gamma] = prove_rate(self.at(gamma), self.of_run, [self.form], None, self.target, hasty=True)
         if gamma not in self.lasts:
             self.is_costly = True
@@ -246,8 +247,8 @@ class _Search:
 
     def _or_of_other_class(self, best: Rate) -> Rate:
         """The search skips the second class of noise after a low floor, but that class may still be a little faster."""
-        setup, other = self.at(best.hyper[self.name]), replace(self.of_run, at_minimiser=None)
-        if self.of_run.at_minimiser and 0 < best.floor < LOW_FLOOR * self.target and not self.is_costly:
+        setup, other = self.at(best.hyper[self.name]), replace(self.of_run, at_minimiser=None, narrower=None)
+        if "expected_smoothness" in best.statement and best.floor < LOW_FLOOR * self.target and not self.is_costly:
             with suppress(*REFUSALS), at_most(WORK_ON_LAST):
                 if questions_of(setup, other, self.form, self.target)[0].fewest_rounds <= self.rounds(best) - 1:
                     return min(best, prove_rate(setup, other, [self.form], None, self.target), key=self.rounds)
@@ -257,7 +258,7 @@ class _Search:
         gamma = mean.hyper[self.name]
         found = Bounds({self.name: gamma}, None, mean, OUT_OF_WORK)
         with at_most(ALL_WORK):
-            proved = self.last(gamma)
+            proved = self.last(gamma, ALL_WORK)
             return found._replace(last=proved if proved.ok else None, why=why_no_bound(proved))
         return found
 

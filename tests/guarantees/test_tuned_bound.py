@@ -1,0 +1,110 @@
+"""From a run to its bounds: against textbooks and exact expectations, and with reasons and remedies that are right."""
+
+import math
+
+import pytest
+
+import verify_rates as vr
+from verify_rates._guarantees import rand_k
+from verify_rates._guarantees import tuned_bound as search
+from verify_rates._guarantees.expectation import expected_errors
+from verify_rates._guarantees.tuned_bound import Remedy, tuned_bound
+from verify_rates.errors import Unsupported
+
+pytestmark = pytest.mark.slow
+EASY = "logistic(lam=0.1, batch=32, n=4)"
+
+
+def bounds_of(method, problem, hyper, share=0.1, **options):
+    """Return the bounds, their fewest rounds to the target, and a run of one step."""
+    asked = {"steps": 1, "measures": "function_gap", "engine": "numpy"}
+    run = vr.simulate(method, problem, {"gamma": 1e-9} | hyper, **asked, **options)
+    found = tuned_bound(run.setup, "function_gap", share, open_names={"gamma", "eta"} - hyper.keys())
+    target = share * run.values["function_gap"][0, 0]
+    return found, min((one.rounds_to(target) for one in (found.last, found.averaged) if one), default=math.inf), run
+
+
+@pytest.mark.exhaustive(in_ci=["gd-100000-0.1", "sgd-1000-0.001", "nesterov-1000-0.001"])
+@pytest.mark.parametrize("share", [0.1, 0.001])
+@pytest.mark.parametrize("kappa", [10, 100, 1000, 10_000, 100_000])
+@pytest.mark.parametrize("name", ["gd", "sgd", "nesterov"])
+def test_no_textbook_is_twice_as_fast(name, kappa, share):
+    mu, sigma2, root = 1 / kappa, float(name == "sgd"), math.sqrt(kappa)
+    problem = vr.get_problem("quadratic", n=1, L=1, mu=mu, sigma2=sigma2)
+    start = vr.simulate("gd", problem, {"gamma": 1}, steps=1, measures=["distance", "function_gap"], engine="numpy")
+    D, gap = start.values["distance"][0, 0], start.values["function_gap"][0, 0]
+    eps = share * gap
+    if name == "gd":  # L D/(2 k), and (L/2) (1 - mu/L)^k D
+        hyper, textbook = {"gamma": 1}, min(D / (2 * eps), math.log(2 * eps / D) / math.log1p(-mu))
+    elif name == "sgd":  # the mean has the floor gamma sigma2, and weights from q = 1 - gamma mu
+        gamma = float(f"{min(0.5, eps / 2):.2g}")
+        hyper, textbook = {"gamma": gamma}, math.log1p(mu * D / 2 / (eps - gamma)) / -math.log1p(-gamma * mu)
+    else:  # (1 - sqrt(mu/L))^k (L + mu) D/2
+        hyper = {"gamma": 1, "beta": (root - 1) / (root + 1)}
+        textbook = math.log(2 * eps / ((1 + mu) * D)) / math.log1p(-1 / root)
+    _, rounds, _ = bounds_of(name.removeprefix("s"), problem, hyper, share)
+    assert rounds <= 2 * textbook
+
+
+def test_the_mean_chooses_the_rate_only_where_it_is_far_faster():
+    hard, rounds, run = bounds_of("gd", "quadratic(n=1, L=1, mu=0.001, sigma2=0.1)", {})
+    last = tuned_bound(run.setup, "function_gap", 0.1, open_names=["gamma"], last_only=True)
+    assert last.averaged is None and last.hyper["gamma"] < hard.hyper["gamma"] == hard.last.hyper["gamma"]
+    assert 2 * rounds < last.last.rounds_to(0.1 * run.values["function_gap"][0, 0]) < math.inf
+
+
+@pytest.mark.parametrize("problem", ["logistic(shards=label)", "nonconvex_logistic(shards=label)"])
+def test_exact_gradients_get_the_constants_of_f(problem):
+    constants = vr.get_problem(problem).constants
+    found, rounds, _ = bounds_of("gd", problem, {"gamma": 1.8 / constants.L})
+    assert 1.8 * constants.L_max > 2 * constants.L and rounds < math.inf and found.last.statement["n"] == 1
+
+
+def test_rand_k_has_its_factor_in_the_theorem_and_falls_back_to_delta(monkeypatch):
+    def refuse(*_):
+        raise Unsupported("planted")
+
+    question = ("ef21", "ridge(lam=1, n=4)", {"gamma": 0.01})
+    found, rounds, run = bounds_of(*question, compressor="randk:20%")
+    assert "(1/5) C" in str(found.last) and "(1/5) C" in " ".join(found.last.latex(proof=False).split())
+    gaps = expected_errors(run.setup, "function_gap", steps=200)
+    assert all(gap <= found.last.bound(k) for k, gap in enumerate(gaps))
+    monkeypatch.setattr(rand_k._Shrunk, "compress", refuse)
+    wide, more, _ = bounds_of(*question, compressor="randk:20%")
+    assert list(wide.last.statement["compressor"]) == ["delta"] and more > rounds
+
+
+@pytest.mark.exhaustive
+def test_a_larger_batch_is_advised_where_it_works():
+    assert bounds_of("ef21", EASY, {}, compressor="topk:50%")[0].remedy is Remedy.LARGER_BATCH
+    assert bounds_of("ef21", EASY.replace("32", "4096"), {}, compressor="topk:50%")[1] < math.inf
+
+
+def test_a_smaller_rate_is_advised_where_it_works():
+    found, _, _ = bounds_of("gd", EASY, {"gamma": 50})
+    assert found.remedy is Remedy.SMALLER_RATE and "diverges" in found.why
+    assert bounds_of("gd", EASY, {})[0].hyper["gamma"] < 50
+
+
+def test_a_given_eta_stays_and_keeps_the_reason():
+    found, _, _ = bounds_of("cold", EASY, {"eta": 0.5}, compressor="topk:10%", topology="ring")
+    assert not found.hyper and "drift apart" in found.why and found.remedy is Remedy.NONE
+
+
+@pytest.mark.exhaustive
+def test_an_open_eta_is_lowered():
+    found, rounds, _ = bounds_of("choco_sgd", EASY, {}, compressor="topk:10%", topology="ring")
+    assert found.hyper["eta"] == found.last.hyper["eta"] < 0.5 and rounds < math.inf
+
+
+@pytest.mark.exhaustive
+def test_muon_gets_its_own_norm_or_a_reason_without_arguments_of_rate():
+    assert "nuclear" in bounds_of("muon", f"nonconvex_{EASY}", {"gamma": 0.001})[0].last.statement["measure"]
+    assert bounds_of("muon", EASY, {})[0].why.endswith("far from x*")
+
+
+def test_the_work_is_limited(monkeypatch):
+    monkeypatch.setattr(search, "ALL_WORK", 0.01)
+    found, _, _ = bounds_of("gd", EASY, {})
+    assert found.last is None and "limits" in found.why
+    assert vr.rate("gd", {"gamma": 1}, mu=0.1).ok
