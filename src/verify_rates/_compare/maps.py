@@ -208,6 +208,9 @@ def _join_cells(layer: _Layer, cells: Sequence[_TunedCell]) -> Study:
         method=entry.label,
         title=title,
         points=_number_cells([study.points[0] for study in studies]),
+        # Only the cells with a delay tune an outer learning rate.
+        tuning=max((study.tuning for study in studies if study.tuning), key=lambda tuning: len(tuning.settings)),
+        defaults=min((study.defaults for study in studies), key=len),
         traces=[],
         line=[],
         predicted_line=[],

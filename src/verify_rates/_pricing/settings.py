@@ -21,6 +21,7 @@ BUFFER = "buffer size"  # the updates that a round of an asynchronous method wai
 
 POWERS_OF_TWO = tuple(2**power for power in range(11))  # the usual values of local steps, of a delay, and of 1/delta
 BATCH_COUNTS = tuple(2**power for power in range(17))
+OUTER_FACTORS = (1, 0.3, 0.1, 0.03)  # on the usual outer learning rate
 
 Settings = Mapping[str, float]
 
@@ -82,6 +83,7 @@ class Setting(NamedTuple):
     limits : the values beyond which there can be no others, such as H = 1.
     jumps : values that are worth a try also if their neighbours are bad.
     off, when_off : the value that turns the method's idea off, and what the answer says if it is the best one.
+    only_with : the name of another setting.  Where that is 0, this one keeps its mildest value.
     """
 
     name: str
@@ -92,6 +94,7 @@ class Setting(NamedTuple):
     jumps: tuple[float, ...] = ()
     off: float | None = None
     when_off: str = ""
+    only_with: str = ""
 
     @property
     def is_tuned(self) -> bool:
@@ -127,6 +130,12 @@ def delay_setting(name: str, values: Iterable[float] | None = None) -> Setting:
     """Declare the delay, in rounds."""
     counts = tuple(sorted(values or (0, *POWERS_OF_TWO)))
     return Setting(name, counts, _larger_needs_more, name, limits=(0,), off=0, when_off="a delay does not help")
+
+
+def outer_rate_setting(name: str, usual: float, delay: str) -> Setting:
+    """Declare the outer learning rate, which may fall below its usual value if the ``delay`` is not 0."""
+    rates = tuple(float(f"{factor * usual:.12g}") for factor in OUTER_FACTORS)
+    return Setting(name, rates, _nothing_is_implied, name, limits=rates[:1], jumps=rates[1:3], only_with=delay)
 
 
 def delta_setting(values: Iterable[float]) -> Setting:

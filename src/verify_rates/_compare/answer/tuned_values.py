@@ -19,7 +19,8 @@ def tuned_values(study: Study, point: Point) -> tuple[dict[str, float], int, flo
 def describe_settings(study: Study, points: Sequence[Point], known: Collection[str] = ()) -> str:
     """Write the range of each tuned setting, as ``H = 4 to 16, accumulation 2``, except the ``known`` ones."""
     settings, batches, _ = zip(*(tuned_values(study, point) for point in points), strict=True)
-    names = [name for name in settings[0] if name not in known and study.tuning and name in study.tuning.settings]
+    shared = [name for name in settings[0] if all(name in values for values in settings)]
+    names = [name for name in shared if name not in known and study.tuning and name in study.tuning.settings]
     parts = [f"{name} = {format_range([values[name] for values in settings], format_setting)}" for name in names]
     if max(batches) > 1:
         parts.append(f"accumulation {format_range(batches, format_setting)}")

@@ -2,7 +2,7 @@
 
 An ``Entry`` is one method as the user has written it.  ``"slowmo(H=8, beta=[0, 0.9])"`` fixes H, and lists two values
 among which beta is tuned.  The comparison always tunes the step size, and also the length of a round and the delay
-unless they are fixed.
+unless they are fixed.  Under a delay, it also tunes an outer learning rate.
 
 ``read_entry`` reads one method.  ``read_entries`` reads all, and gives them the compressor and their claims.  A claim
 is a published or proposed bound, which takes the place of the method's own theorem.
@@ -19,9 +19,16 @@ from typing import cast, get_type_hints
 
 from verify_rates._arguments import userfile
 from verify_rates._compare.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
+from verify_rates._compare.question.outer_rate import find_outer_rate
 from verify_rates._compare.question.task import Task
 from verify_rates._pricing.messages import CONTRACTIVE, MASK, Messages
-from verify_rates._pricing.settings import Setting, delay_setting, listed_setting, local_steps_setting
+from verify_rates._pricing.settings import (
+    Setting,
+    delay_setting,
+    listed_setting,
+    local_steps_setting,
+    outer_rate_setting,
+)
 from verify_rates._pricing.values import as_list, as_numbers, require_an_exchange
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._learning_rate import with_gamma
@@ -185,13 +192,17 @@ class Entry:
 
     @cached_property
     def settings(self) -> tuple[Setting, ...]:
-        """The hyper-parameters that may be tuned: local steps, delay, and listed ones.  A fixed one has one value."""
+        """What may be tuned: local steps, delay, outer rate, and listed values.  A fixed count has one value."""
         given = {name: (value,) for name, value in self.fixed.items()} | dict(self.lists)
         settings = {}
         if self.round_length:
             settings[self.round_length] = local_steps_setting(self.round_length, given.get(self.round_length))
         if DELAY in self.method.hyper._fields and DELAY not in settings and not self.is_asynchronous:
             settings[DELAY] = delay_setting(DELAY, given.get(DELAY))
+            if self.round_length and any(settings[DELAY].values):
+                rate = find_outer_rate(self.method, self.variants[0], self.round_length, compresses=self.compresses)
+                if rate and rate not in {*given, *self.derived}:
+                    settings[rate] = outer_rate_setting(rate, getattr(self.variants[0], rate), DELAY)
         for name, values in self.lists.items():
             if name not in settings:
                 settings[name] = listed_setting(name, values, self.method._switches.get(name, ()))

@@ -30,7 +30,7 @@ from verify_rates._compare.question.error_measures import MEASURES, describe_err
 from verify_rates._compare.question.plan import CONSTANT
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.curves import Curve, running_mean
-from verify_rates._compare.runs.divergence import ends_far_above, is_rising
+from verify_rates._compare.runs.divergence import ends_far_above, is_rising, leaves_target
 from verify_rates._pricing.messages import Messages
 from verify_rates._pricing.number_formats import format_percent
 from verify_rates._pricing.settings import DELTA, Choice, Settings, batches_of, hyper_parameters
@@ -308,7 +308,7 @@ class Runner:
         return run, curve
 
     def diverges_later(self, task: Task, settings: Settings, gamma: float, eps: float, needed: float) -> bool:
-        """Return whether one seed diverges long after the ``needed`` steps.
+        """Return whether one seed diverges, or leaves the accuracy again, long after the ``needed`` steps.
 
         An unstable run may well pass the accuracy first.  A race to a loss is not tested, since it often trains a
         costly model.
@@ -319,9 +319,11 @@ class Runner:
         judges_error = self.take == "last" and STAYS * needed <= lengths[0]
         if task.is_training or not (judges_error or "topology" in self.options):
             return False
+        may_scatter, period = self.is_random(task, settings) or not task.convex, self.steps_per_round(settings)
         for steps in lengths:
-            run = Run(Choice(settings), gamma, steps, every=steps // SEARCH_RECORDS, seeds=1, seed=self.seed)
-            record = self.record(task, run)
+            # The bursts of a short run last a few rounds, and sparse records could miss them all.
+            every = period if steps == lengths[0] and needed <= SEARCH_RECORDS * period else steps // SEARCH_RECORDS
+            record = self.record(task, Run(Choice(settings), gamma, steps, every, seeds=1, seed=self.seed))
             (errors,) = record.values
             if record.drifts or not np.isfinite(errors).all():
                 return True
@@ -329,7 +331,10 @@ class Runner:
             reference = eps if task.convex else errors[0]
             if judges_error and ends_far_above(errors, reference):
                 return True
-            if not is_rising(errors):
+            has_left = judges_error and leaves_target(record.steps, errors, eps, needed, may_scatter=may_scatter)
+            if has_left and (task.convex or steps == lengths[-1]):
+                return True
+            if not (has_left or is_rising(errors)):
                 break
         return False
 

@@ -160,7 +160,8 @@ class SearchSpace:
         ]
         candidates = itertools.product(*ranges)
         radius = max(self.reach, 1.5)  # 1.5 is above sqrt(2), so that two settings may move at once
-        return [self._choice_at(there) for there in candidates if 0 < math.dist(here, there) <= radius]
+        near = (self._reset_idle(self._choice_at(there)) for there in candidates if math.dist(here, there) <= radius)
+        return [other for other in dict.fromkeys(near) if other != choice]
 
     def distance(self, first: Choice, second: Choice) -> float:
         return math.dist(self._indices_of(first), self._indices_of(second))
@@ -171,11 +172,16 @@ class SearchSpace:
         A batch of 256 is an example: noise may keep all its smaller neighbours from converging.
         """
         return [
-            choice | {setting.name: value}
+            self._reset_idle(choice | {setting.name: value})
             for setting in self.settings
             for value in setting.jumps
             if value in setting.values
         ]
+
+    def _reset_idle(self, choice: Choice) -> Choice:
+        """Give each setting its mildest value where it is not tuned, as the outer learning rate without a delay."""
+        idle = (setting for setting in self.settings if choice.get(setting.only_with) == 0)
+        return choice | {setting.name: setting.values[0] for setting in idle}
 
     def _guess_seconds(self, choice: Choice) -> float:
         """Guess the seconds up to a factor, as if the steps fell like 1/sqrt(B).  This only orders the neighbours."""
