@@ -101,6 +101,7 @@ import time
 from verify_rates._support import progress
 progress.PATIENCE = 0.01
 with progress.shown("sweep"):
+    progress.meanwhile("<i> needs 5 s")
     progress.doing("<b> 1 of 4", 0.25)
     while not os.path.exists({str(seen)!r}):
         time.sleep(0.01)
@@ -117,4 +118,5 @@ with progress.shown("sweep"):
     notebook = nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(code)])
     (cell,) = Client(notebook, timeout=HUNG).execute().cells
     assert any(page and '<progress value="0.250">' in page and "&lt;b&gt; 1 of 4" in page for page in pages)
+    assert any(page and "&lt;i&gt; needs 5 s" in page for page in pages)
     assert [output.data["text/html"] for output in cell.outputs] == [""]

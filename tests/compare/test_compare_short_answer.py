@@ -259,7 +259,7 @@ def test_the_report_opens_with_one_figure_one_table_and_what_was_run(tmp_path):
     page = vr.write_html(comparison(first, study("B", [5, 40])), tmp_path / "report.html").read_text(encoding="utf-8")
     opening, folded = page.split("<details>", 1)
     assert (opening.count("<img"), opening.count("<table"), opening.count("Warning: raw")) == (1, 1, 1)
-    assert "<tr><th>B<td>5<i>*</i><td>40<i></i>" in opening
+    assert "<tr><th>B</th><td>5<i>*</i></td><td>40<i></i></td>" in opening
     for part in ("The data are 60 samples.", ACCURACY, "Latency 1 s and 2 s.", "A: learning rate = 0.1, B = 1 to 2."):
         assert part in opening.partition("What was run")[2]
     assert "model predicts 1 of 2" in opening and re.findall(r"<td>(\d+)!", folded) == ["90"]
@@ -288,7 +288,16 @@ def with_pending_gap():
 def test_a_notebook_folds_the_details_and_makes_no_runs():
     answer, folded = with_pending_gap()._repr_html_().split("<details>")
     assert "fastest in 1 of 2 cases" in answer and "Notes:" not in answer and "Notes:" in folded
-    assert "<b>" not in answer + folded
+    assert "<b>" not in answer + folded and "<tr><th>B</th><td>5<i>*</i></td><td>40<i></i></td></tr>" in answer
+
+
+def test_a_doubt_is_known_by_its_field_and_not_by_its_words():
+    def has_winner(**fields):
+        stored = comparison(study("A", [10], **fields), study("B", [5])).to_dict()
+        return "* fastest" in str(Comparison.from_dict(stored))
+
+    assert has_winner(remarks=["Warning: a column is called 'so the ranking is doubtful'"])
+    assert not has_winner(remarks=["Warning: new words"], doubts=["Warning: new words"])
 
 
 @pytest.mark.slow

@@ -53,7 +53,14 @@ def with_remarks(data, remarks):
     data = deepcopy(data)
     for study in data.get("baselines") or (data.get("over_bandwidth") or data)["studies"]:
         study["remarks"] = [*study.get("remarks", ()), *remarks]
+        study.pop("doubts", None)  # as before version 1.6
     return Comparison.from_dict(data)
+
+
+def test_a_notebook_has_every_cell_and_every_warning_of_a_map(stored):
+    for result in (with_remarks(data, ["Warning: <b>"]) for data in stored if "over" in data):
+        answer = result._repr_html_().partition("<details>")[0]
+        assert answer.count("<td>") == len(result.values) and "Warning: &lt;b&gt;" in answer
 
 
 def test_no_cell_is_faster_than_the_one_that_does_best(stored):
@@ -178,7 +185,7 @@ def test_two_tasks_are_announced_before_any_run_with_the_option_for_the_first(ta
     def stop(sentence):
         raise InterruptedError(sentence)
 
-    monkeypatch.setattr("verify_rates._compare.call.tell", stop)
+    monkeypatch.setattr("verify_rates._compare.call.meanwhile", stop)
     monkeypatch.setattr("verify_rates._compare.call.compute_studies", None)
     with pytest.raises(InterruptedError, match="two tasks will run") as told:
         vr.compare("gd", data=table)

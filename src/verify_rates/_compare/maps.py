@@ -20,6 +20,7 @@ from typing import NamedTuple
 
 from verify_rates._compare.advice import advise
 from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.doubts import join_doubts
 from verify_rates._compare.answer.map_text import tabulate_runs
 from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.result import Basis, Pending, Point, Study
@@ -32,9 +33,8 @@ from verify_rates._compare.runs.entrant import SGD, Entrant
 from verify_rates._compare.work import cached_studies, compute_studies, make_entrant
 from verify_rates._pricing.axes import Link
 from verify_rates._pricing.settings import BATCHES, Choice, Settings
-from verify_rates._support.progress import is_wanted, shown
+from verify_rates._support.progress import is_wanted, meanwhile, shown
 from verify_rates._support.threads import one_thread
-from verify_rates._work.process_pool import tell
 from verify_rates.errors import Unsupported
 
 _Key = tuple[int, str]  # of an entrant: its task's id, and its method's label
@@ -74,7 +74,7 @@ class MapMaker:
         if self._waits_for_proofs():
             (runs,) = self._tune([self.grid], replace(self.plan, worst_case=False))
             table = tabulate_runs(self._as_comparison(self._join(runs), self.grid))
-            tell(f"the runs are finished.\n\n{table}\n\nThe proofs begin now")
+            meanwhile(f"the runs are finished.\n\n{table}\n\nThe proofs begin now")
         (layers,) = self._tune([self.grid], self.plan)
         studies = self._join(layers)
         result = self._as_comparison(studies, self.grid)
@@ -216,6 +216,7 @@ def _join_cells(layer: _Layer, cells: Sequence[_TunedCell]) -> Study:
         predicted_line=[],
         arrivals=[updates for study in studies for updates in study.arrivals],
         remarks=_join_remarks(studies, title),
+        doubts=join_doubts(studies),
         # Of texts, `max` picks one that is not empty.
         shortfall=max(study.shortfall for study in studies),
         why_no_prediction=max(reasons),

@@ -4,7 +4,7 @@ The predictions are cached, so the tuning does not wait for them again.
 
 A prediction comes from the problem's quadratic model and needs no run, so the user sees an estimate while the tuning
 goes on.  An ``Entrant`` is one method on one problem, and gets a ``Study`` of seconds for each range of networks.
-``tell`` prints a line beside the progress bar.
+``meanwhile`` prints a line beside the progress bar.
 """
 
 from __future__ import annotations
@@ -21,8 +21,7 @@ from verify_rates._compare.question.plan import CONSTANT
 from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._pricing.number_formats import format_number, format_range
 from verify_rates._support.lazy_imports import later
-from verify_rates._support.progress import is_wanted
-from verify_rates._work.process_pool import tell
+from verify_rates._support.progress import is_wanted, meanwhile
 
 with later():
     from verify_rates._compare.study import StudyBuilder
@@ -88,7 +87,7 @@ def _is_predicted_before_runs(entrant: Entrant) -> bool:
 
 def _tell_line(studies: Sequence[Study]) -> None:
     if line := summarise_in_a_line(studies):
-        tell(line)
+        meanwhile(line)
 
 
 def _tell_table(entrant: Entrant, results: Sequence[list[Study]]) -> None:
@@ -107,4 +106,4 @@ def _tell_table(entrant: Entrant, results: Sequence[list[Study]]) -> None:
         *dict.fromkeys(wrap_item(f"{reason}.") for reason in reasons if reason),
         "The runs begin now. To stop at the prediction, give --predict-only, or predict_only=True in Python",
     ]
-    tell("\n\n".join(parts))
+    meanwhile("\n\n".join(parts))

@@ -34,7 +34,7 @@ from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.task import Task
 from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._support.lazy_imports import later
-from verify_rates._support.progress import is_wanted, shown
+from verify_rates._support.progress import is_wanted, meanwhile, shown
 from verify_rates._work.fingerprints import names_in, stamp_of
 from verify_rates._work.process_pool import shared_out, tell
 from verify_rates._work.time_left import Log, followed
@@ -188,7 +188,7 @@ def warn_of_long_training(entrants: Sequence[Entrant], jobs: int) -> None:
     total = max(*seconds, sum(seconds) / jobs)  # one entrant stays in one process
     if total > WORTH_A_WARNING:
         low, high = (max(1, round(total * factor / 60)) for factor in (1 / 2, 2))
-        tell(
+        meanwhile(
             f"this may take {low} to {high} minutes, unless its runs are kept; fixed H, delta and accumulate are faster"
         )
 
@@ -242,7 +242,7 @@ def _priority(entrant: Entrant) -> float:
 
 def _report(studies: Sequence[Study]) -> None:
     if is_wanted() and (line := summarise_in_a_line(studies)):
-        tell(line)
+        meanwhile(line)
 
 
 def studies_key(entrant: Entrant) -> list[object] | None:

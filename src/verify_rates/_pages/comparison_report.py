@@ -15,6 +15,7 @@ from verify_rates._compare.answer.caveats import list_caveats
 from verify_rates._compare.answer.comparison import Comparison, describe_each_study
 from verify_rates._compare.answer.doubts import WARNING
 from verify_rates._compare.answer.headline import write_headline
+from verify_rates._compare.answer.html_tables import tabulate_races
 from verify_rates._compare.answer.notes import describe_setup, describe_tuning, list_notes
 from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.races import Race, make_races
@@ -55,7 +56,7 @@ def page_of(result: Comparison) -> str:
         answer=escape(answer),
         opening=f"<p>{escape(' '.join(opening))}</p>",
         seconds=embedded(known.plot(), SECONDS, DPI),
-        times=_times(races) + _next_step(known),
+        times=tabulate_races(races) + _next_step(known),
         caveats=f"{_list(warnings)}<p>{escape(' '.join(theory))}</p>",
         setup="".join(f"<dt>{escape(term)}<dd>{_lines(lines)}" for term, lines in _setup(known, races) if lines),
         details="".join(_folded(*part) for part in _details(known)),
@@ -93,21 +94,6 @@ def _verdict(studies: Sequence[Study]) -> list[str]:
         f"{text.verdict_line(studies)}.",
         *text.list_findings([one for one in studies if text.is_verdict_first([one])]),
     ]
-
-
-def _times(races: Sequence[Race]) -> str:
-    """The table of the short answer, with all problems and networks.  The last sign of a cell is its mark."""
-    places = range(len(races[0].networks))
-    table = "<thead>"
-    for row in short_answer.rows_of_networks(races[0], places):
-        table += "<tr>" + "".join(f"<th>{escape(cell.strip())}" for cell in row)
-    for race in races:
-        table += f"<tbody><tr><th colspan={len(places) + 1}>{escape(short_answer.heading_of(race))}"
-        for label, *cells in short_answer.rows_of_times(race, places):
-            times = "".join(f"<td>{escape(cell[:-1])}<i>{cell[-1].strip()}</i>" for cell in cells)
-            table += f"<tr><th>{escape(label)}{times}"
-    legend = escape("; ".join(short_answer.legend_of(races, places)))
-    return f"<div class=wide><table class=times>{table}</table></div><p class=legend>{legend}</p>"
 
 
 # --- what was run -----------------------------------------------------------------------------------------------------

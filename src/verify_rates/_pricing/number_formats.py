@@ -17,8 +17,6 @@ if TYPE_CHECKING:
     from sympy import Rel
 
 UNCOMPRESSED = "without compression"  # in the remark on a method for which no sparse message saves time
-TOO_FEW_STEPS = "too few to tell methods apart"  # stored doubts are known by these two phrases
-JUMPED = "may only have jumped onto a plateau"
 MEAN_MODEL = "is that of the workers' mean model; their own models may be far worse"  # it ends a remark on the error
 REDUCES_TO = ", which is "  # in a point's `unpaid`, before the simpler method that tuning has left
 YEAR = 365.25 * 86400

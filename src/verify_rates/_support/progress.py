@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from rich.progress import Progress
 
 with later():
+    import logging
     import multiprocessing
 
     from rich import console, progress, table
@@ -41,6 +42,7 @@ class Status(NamedTuple):
 
 
 status = Status()
+_interim: list[str] = []  # under the bar of a notebook
 _is_shown = False
 _is_watched = False  # work outside of :func:`shown` reports to nobody
 
@@ -57,6 +59,14 @@ def best(answer: str) -> None:
     global status
     if _is_watched and status.share is None:
         status = status._replace(best=answer)
+
+
+def meanwhile(sentence: str) -> None:
+    """Say something that the answer will make obsolete.  A notebook shows it under the bar, and clears both."""
+    if not _in_a_notebook():
+        logging.getLogger("verify_rates").warning("verify-rates: %s.", sentence)
+    elif _is_shown:
+        _interim.append(sentence)
 
 
 def is_wanted() -> bool:
@@ -148,11 +158,13 @@ class _InNotebook:
     def draw(self, title: str, seconds: float) -> None:
         value = "" if status.share is None else f' value="{status.share:.3f}"'
         text = html.escape(f"{title}, {seconds:.0f} s: {status}")
+        text += "".join(f"<pre>{html.escape(sentence)}.</pre>" for sentence in _interim)
         show = self._output.update if self._is_drawn else self._output.display
         show({"text/html": f"<progress{value}></progress> {text}"}, raw=True)
         self._is_drawn = True
 
     def close(self) -> None:
+        _interim.clear()
         if self._is_drawn:
             self._output.update({"text/html": ""}, raw=True)
 

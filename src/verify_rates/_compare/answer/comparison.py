@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Any, Unpack
 
 from verify_rates._compare.answer import tables, text
 from verify_rates._compare.answer.doubts import list_doubts
+from verify_rates._compare.answer.html_tables import short_html
 from verify_rates._compare.answer.map_text import long_map, short_map
 from verify_rates._compare.answer.notes import write_notes
 from verify_rates._compare.answer.result import (
@@ -142,7 +143,7 @@ class Comparison(Plain):
     __repr__ = __str__
 
     def _repr_html_(self) -> str:
-        return views.with_details(views.preformatted(str(self)), views.preformatted(long_text(self)))
+        return views.with_details(short_html(self, self.sweeps), views.preformatted(long_text(self)))
 
     def details(self) -> str:
         """All tables with their intervals, the notes, the theorems, and the gap, which needs more runs."""
@@ -289,6 +290,8 @@ def _fields_as_data(result: object) -> dict[str, object]:
     public = {name: value for name, value in vars(result).items() if not name.startswith("_")}
     if "over" in public:  # the order of the quantities matters, and JSON need not keep that of keys
         public["over"] = list(public["over"].items())
+    if isinstance(result, Study) and result.doubts is None:
+        del public["doubts"]
     return {name: as_data(value) for name, value in public.items() if name not in OPTIONAL or value}
 
 
@@ -319,6 +322,7 @@ def study_from_data(data: Data) -> Study:
         "gap": data["gap"] and Gap(**_restore_floats(data["gap"])),
         "least_promised": float(data.get("least_promised", "nan")),
         "title": data.get("title", data["method"]),
+        "doubts": data.get("doubts"),
         "outcome": _outcome_from_data(data),
         "tuning": data.get("tuning") and Tuning(**data["tuning"]),
         "traces": [_trace_from_data(fields) for fields in data.get("traces", ())],

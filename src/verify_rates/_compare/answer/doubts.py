@@ -1,21 +1,19 @@
 """Find the warnings of a comparison, and among them the doubts: those that put the order of its times in question.
 
-A problem with a doubt keeps its times, but gets no winner and no advice.  Stored comparisons have their warnings only
-as text, so a doubt is known by a phrase, which must not change.
+A problem with a doubt keeps its times, but gets no winner and no advice.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from verify_rates._compare.answer.result import Study
-from verify_rates._pricing.number_formats import JUMPED, MEAN_MODEL, TOO_FEW_STEPS
+from verify_rates._pricing.number_formats import MEAN_MODEL
 from verify_rates._support.lists import join_with_and
 
 WARNING = "Warning: "  # opens a sentence on a task or a study that belongs in the short answer
-DOUBTFUL_RANKING = "so the ranking is doubtful"
-DOUBTFUL_TIME = "so its time is doubtful"
-DOUBTS = (TOO_FEW_STEPS, JUMPED, DOUBTFUL_RANKING, DOUBTFUL_TIME)
+OLD_PHRASES = ("too few to tell methods apart", "jumped onto a plateau", "ranking is doubtful", "time is doubtful")
 
 
 def list_warnings(studies: Iterable[Study]) -> list[str]:
@@ -31,4 +29,19 @@ def warn_of_mean_model(studies: Iterable[Study]) -> list[str]:
 
 
 def list_doubts(studies: Iterable[Study]) -> list[str]:
-    return [warning for warning in list_warnings(studies) if any(phrase in warning for phrase in DOUBTS)]
+    return [f"{doubt}." for doubt in join_doubts(studies)]
+
+
+def join_doubts(studies: Iterable[Study]) -> list[str]:
+    """Return each doubt once.  In a study from before version 1.6, only a phrase tells it from another remark."""
+    doubts = []
+    for study in studies:
+        by_phrase = (remark for remark in study.remarks if any(phrase in remark for phrase in OLD_PHRASES))
+        doubts += list(by_phrase) if study.doubts is None else study.doubts
+    return list(dict.fromkeys(doubts))
+
+
+def with_doubts(study: Study, warnings: Sequence[str]) -> Study:
+    """Return the study with these warnings among both its remarks and its doubts."""
+    new = [warning for warning in dict.fromkeys(warnings) if warning not in study.remarks]
+    return replace(study, remarks=[*study.remarks, *new], doubts=[*join_doubts([study]), *new])

@@ -261,15 +261,19 @@ def _lay_out_panels(result: Map, row: Sequence[Panel], is_short: bool) -> list[s
         else:
             blocks.append(_tabulate_panel(result, panel, has_names=True))
 
-    legend = ["* fastest, or not clearly slower"] if first.marked else []
-    legend += [] if first.doubts else legend_of_methods(first.studies)
-    for rival in (first.sgd, *first.rivals):
-        seconds = [first.point_at(rival, index).tuned for index in range(len(first.cells))]
-        if all(map(math.isfinite, seconds)):
-            legend.append(f"{rival.title} {format_range(seconds, format_number)} s")
     lines = [line for block in (blocks[:1] if is_short else blocks) for line in block]
     ending = [] if is_short else list(map(wrapped, describe_other_accuracies(row)))
-    return [wrapped(heading_of(race_of(first))), *lines, wrapped("; ".join(legend), "  "), *ending]
+    return [wrapped(heading_of(race_of(first))), *lines, wrapped("; ".join(legend_of_panel(first)), "  "), *ending]
+
+
+def legend_of_panel(panel: Panel) -> list[str]:
+    legend = ["* fastest, or not clearly slower"] if panel.marked else []
+    legend += [] if panel.doubts else legend_of_methods(panel.studies)
+    for rival in (panel.sgd, *panel.rivals):
+        seconds = [panel.point_at(rival, index).tuned for index in range(len(panel.cells))]
+        if all(map(math.isfinite, seconds)):
+            legend.append(f"{rival.title} {format_range(seconds, format_number)} s")
+    return legend
 
 
 def describe_other_accuracies(row: Sequence[Panel]) -> list[str]:
@@ -279,8 +283,8 @@ def describe_other_accuracies(row: Sequence[Panel]) -> list[str]:
     return [f"For this problem, the proved times are until {' or '.join(sorted(others))}."] if is_shown else []
 
 
-def _tabulate_panel(result: Map, panel: Panel, has_names: bool) -> list[str]:
-    """Return the lines of one panel.  ``has_names`` adds the column with the values of the rows."""
+def rows_of_panel(result: Map, panel: Panel) -> list[list[str]]:
+    """Return the header and the rows.  The last sign of a cell is its mark."""
     *row_quantities, column_quantity = result.over  # a map over one quantity has a single row
     columns = result.over[column_quantity]
     table = [[" \\ ".join(result.over), *(f"{format_tick(column_quantity, value)} " for value in columns)]]
@@ -291,7 +295,12 @@ def _tabulate_panel(result: Map, panel: Panel, has_names: bool) -> list[str]:
             winners = "".join(ascii_uppercase[method] for method in panel.winners(index))
             row.append(f"{winners} {format_number(panel.points[index].tuned)}{mark}".lstrip())
         table.append(row)
+    return table
 
+
+def _tabulate_panel(result: Map, panel: Panel, has_names: bool) -> list[str]:
+    """Return the lines of one panel.  ``has_names`` adds the column with the values of the rows."""
+    table = rows_of_panel(result, panel)
     lines = align_columns(table) if has_names else align_columns([row[1:] for row in table], left=0)
     indent = 2 + max(len(row[0]) for row in table) if has_names else 0
     return [f"{'':{indent}}  {panel.source}", *lines]

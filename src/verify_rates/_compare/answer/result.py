@@ -316,6 +316,7 @@ class Study:
     is_measured : False if only the prediction was asked for.  Then nothing is known of tuned runs.
     line, predicted_line : the bound's seconds and regime, and the predicted seconds; also between the points.
     remarks : sentences on what is unusual about its task, or about the seconds of its steps.
+    doubts : those among them for which its problem gets no winner; None if it was stored before version 1.6.
     shortfall : why runs have no time on some network.
     has_unchecked_rate : a rate among its bounds is not independently checked.
     unmet : conditions of the bound that the problem violates.
@@ -362,6 +363,7 @@ class Study:
     traces: list[Trace] = field(default_factory=list)
     is_measured: bool = True
     arrivals: list[Arrived] = field(default_factory=list)
+    doubts: list[str] | None = field(default_factory=list)
 
     @property
     def is_claim(self) -> bool:

@@ -32,8 +32,14 @@ NETWORK_ROWS = {"latency": "latency", "bandwidth": "bandwidth, Gbit/s", "delta":
 
 
 def short_answer(sweeps: Sequence[Sweep], network: str, advice: Sequence[str], with_bounds: bool = False) -> str:
-    races, studies = make_races(sweeps), sweeps[0].studies
-    remarks = [
+    races = make_races(sweeps)
+    closing = write_closing(list_remarks(sweeps, races, network, with_bounds), advice)
+    return paragraphs(write_opening(sweeps[0].studies, races), tabulate_seconds(races, with_bounds), closing)
+
+
+def list_remarks(sweeps: Sequence[Sweep], races: Sequence[Race], network: str, with_bounds: bool = False) -> list[str]:
+    studies = sweeps[0].studies
+    return [
         *list_caveats(sweeps, races),
         *name_defaults(studies),
         *explain_open_verdict(studies),
@@ -41,16 +47,13 @@ def short_answer(sweeps: Sequence[Sweep], network: str, advice: Sequence[str], w
         *describe_theory(studies, races),
         f"Wall-clock time is simulated: {network}.",
     ]
-    return paragraphs(
-        _write_opening(studies, races), tabulate_seconds(races, with_bounds), write_closing(remarks, advice)
-    )
 
 
 def write_closing(remarks: Sequence[str], advice: Sequence[str]) -> list[str]:
     return [*(wrapped(remark, later="  ") for remark in remarks), *advice, f"{Hint.WHOLE_COMPARISON}."]
 
 
-def _write_opening(studies: Sequence[Study], races: Sequence[Race]) -> list[str]:
+def write_opening(studies: Sequence[Study], races: Sequence[Race]) -> list[str]:
     """Name the winners.  If a claim was tested or a bound is wrong, the verdict comes before them."""
     winners = [wrapped(paragraph) for paragraph in write_headline(races)]
     if not text.is_verdict_first(studies):

@@ -12,15 +12,7 @@ from collections.abc import Collection, Iterable, Iterator
 from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.runs.probes import is_plain_sgd, keeps_models_apart
 from verify_rates._compare.runs.step_size_search import Ending, Tuned
-from verify_rates._pricing.number_formats import (
-    JUMPED,
-    MEAN_MODEL,
-    TOO_FEW_STEPS,
-    UNCOMPRESSED,
-    format_number,
-    format_percent,
-    format_range,
-)
+from verify_rates._pricing.number_formats import MEAN_MODEL, UNCOMPRESSED, format_number, format_percent, format_range
 from verify_rates._pricing.settings import DELTA, Choice
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.problems._gradient_accumulation import is_noisy
@@ -28,6 +20,7 @@ from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
 
 BRIEF_LAGS = 4  # a run is brief within this many times the steps that a gradient is under way
+TOO_FEW_STEPS = "too few to tell methods apart"
 SAME_DELTA = 1.1  # a delta that was rounded by less than this factor is not worth a word
 
 
@@ -119,7 +112,7 @@ def warn_of_brief_runs(entrant: Entrant, best: Iterable[tuple[Choice, Tuned]]) -
     }
     if brief and entrant.task.measure == "grad_norm":
         yield (
-            f"Warning: some runs end after a few messages, so they {JUMPED}, "
+            "Warning: some runs end after a few messages, so they may only have jumped onto a plateau, "
             "and tuning may miss such a jump; lower the target, or give a budget to compare the losses"
         )
     elif any(is_plain_sgd(entrant, choice) for choice in brief):
