@@ -34,77 +34,40 @@ FIXED_GRAPH = GOSSIP | {"one matrix"}
 ANY_GRAPH = FIXED_GRAPH | {"new_gossip", "consensus"}
 DIRECTED = {"directed", "gain", *ON_DIRECTED_GRAPHS}
 QUEUE = {"tau", "delay", "potentials"}
-UNEQUAL_ROUNDS = {"coins", "choices", "first", "first coins"}
+ANY_ROUNDS = {"coins", "choices", "first", "first coins", "initial"}
 THEOREM = {"parameters", "pieces", "decreasing", LEMMAS}  # the last two are further theorems, with their own lists
 OBJECTIVES = {"others", "prox", *operators.FIELDS}  # the last ones may serve the measure alone
 ANY_STEP = MESSAGES | OBJECTIVES | {"same_grad", "operate", *STATING, "scale", "squares"}  # without graphs and delays
 
 
 class Shape(NamedTuple):
-    """A lemma, the parts that bring it in, the further parts that its proof covers, and why it covers no more."""
+    """A lemma, the parts that bring it in, and the further parts that its proof covers."""
 
     lemma: str
     own: set[str]
     covered: set[str]
-    reason: str
 
 
 SHAPES = (
-    Shape(
-        "a long round",
-        {"run", "rate", "storage"},
-        MESSAGES | GOSSIP,
-        "its equal rounds have one function and the usual D, and one draw stands for many separate gradients",
-    ),
-    Shape(
-        "a schedule",
-        {"shift", "bases"},
-        MESSAGES | GOSSIP | {"same_grad", "prox", "coins"},
-        "its induction is over single rounds on one function with a minimiser, and keeps no sum over earlier ones",
-    ),
-    Shape(
-        "a summed round",
-        {"summed"},
-        MESSAGES | OBJECTIVES | ANY_GRAPH | QUEUE | THEOREM | {"stale"},
-        "its rounds are all equal from the usual start, and it rewrites only calls that read one vector",
-    ),
-    Shape(
-        "a stale model",
-        {"stale"},
-        ANY_STEP | FIXED_GRAPH | THEOREM | {"summed"},
-        "it sums the moves of equal rounds from the usual start, and knows no call of delay",
-    ),
-    Shape(
-        "a queue",
-        {"tau", "delay"},
-        ANY_STEP | FIXED_GRAPH | QUEUE | THEOREM | {"summed"},
-        "it starts empty, and takes one item in each of its equal rounds",
-    ),
-    Shape(
-        "a directed graph",
-        DIRECTED,
-        ANY_STEP | THEOREM | {"one matrix", "first", "initial"},  # the sentence then assumes the usual start
-        "its gains are those of equal rounds, with no other matrix and no delay",
-    ),
-    Shape(
-        "a mask",
-        {"masked"},
-        OBJECTIVES | ANY_GRAPH | UNEQUAL_ROUNDS | THEOREM | {"same_grad", "scale", "initial"},
-        "the masked means are followed through constant steps that are written out, with gradients and gossip only",
-    ),
-    Shape(
-        "a running mean of squares",
-        {"squares"},
-        ANY_STEP | ANY_GRAPH | DIRECTED | QUEUE | UNEQUAL_ROUNDS | {"stale", "initial"},
-        "it is followed through steps that are written out in numbers",
-    ),
+    # Its equal rounds have one function and the usual D, and one draw stands for many separate gradients.
+    Shape("a long round", {"run", "rate", "storage"}, MESSAGES | GOSSIP),
+    # Its induction is over single rounds on one function, and keeps no sum over earlier ones.
+    Shape("a schedule", {"shift", "bases"}, MESSAGES | GOSSIP | {"same_grad", "prox", "coins"}),
+    # Its rounds are all equal from the usual start, and it rewrites only calls that read one vector.
+    Shape("a summed round", {"summed"}, MESSAGES | OBJECTIVES | ANY_GRAPH | QUEUE | THEOREM | {"stale"}),
+    # It sums the moves of equal rounds from the usual start, and knows no other delay.
+    Shape("a stale model", {"stale"}, ANY_STEP | FIXED_GRAPH | THEOREM | {"summed"}),
+    # It starts empty, and takes one item in each of its equal rounds.
+    Shape("a queue", {"tau", "delay"}, ANY_STEP | FIXED_GRAPH | QUEUE | THEOREM | {"summed"}),
+    # Its gains are those of equal rounds, with no other matrix and no delay.  The sentence assumes the usual start.
+    Shape("a directed graph", DIRECTED, ANY_STEP | THEOREM | {"one matrix", "first", "initial"}),
+    # The masked means are followed through constant steps that are written out, with gradients and gossip only.
+    Shape("a mask", {"masked"}, OBJECTIVES | ANY_GRAPH | ANY_ROUNDS | THEOREM | {"same_grad", "scale"}),
+    # It is followed through steps that are written out in numbers.  The sentence says that it starts at 0.
+    Shape("a running mean of squares", {"squares"}, ANY_STEP | ANY_GRAPH | ANY_ROUNDS | DIRECTED | QUEUE | {"stale"}),
 )
-DECREASING = Shape(
-    "a decreasing step size",
-    {"decreasing"},
-    ANY_STEP | ANY_GRAPH | THEOREM | {"coins", "choices", "summed", "value"},
-    "it needs equal rounds, each with a descent that holds by itself",
-)
+# Each descent must hold in its own round, from the first one on.  This is tested once the measure has been read.
+DECREASING = Shape("Lemma K", {"decreasing"}, ANY_STEP | ANY_GRAPH | THEOREM | {"coins", "choices", "summed", "value"})
 
 
 def require_covered(data: Mapping[str, object], problem: Problem, shapes: Sequence[Shape] = SHAPES) -> None:
@@ -112,10 +75,10 @@ def require_covered(data: Mapping[str, object], problem: Problem, shapes: Sequen
     fields = {name for needed, optional in FIELDS.values() for name in (*needed, *optional) if name in data}
     assumed = {name for name, value in problem.written.items() if value is not None}
     parts = fields | assumed | problem.words
-    for lemma, own, covered, reason in shapes:
+    for lemma, own, covered in shapes:
         if parts & own:
             rest = sorted(parts - own - covered - COMMON)
-            _need(not rest, f"{lemma} does not go with {', '.join(map(repr, rest))}: {reason}")
+            _need(not rest, f"{lemma} does not go with {', '.join(map(repr, rest))}")
 
 
 def require_whole_step(step: Script, problem: Problem) -> None:

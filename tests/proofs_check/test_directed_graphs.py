@@ -465,7 +465,7 @@ EDITS = {  # the method, an edit, and the refusal
     "memory": ("push_pull", lambda data: call_of(data, "push").__setitem__(2, [[[2, "1"]]] * 2), "the last result"),
     "memory from x_0": ("push_pull", lambda data: data["start"].__setitem__(3, 1), "starts at 0"),
     "mixing first": ("push_pull", lambda data: data.update(first=data["steps"]), "only a later round"),
-    "coins": ("push_pull", lambda data: data.update(coins=["1"]), "equal rounds"),
+    "coins": ("push_pull", lambda data: data.update(coins=["1"]), "does not go with 'coins'"),
     "gain of push-sum": ("push_sum", lambda data: data["problem"].update(gain="1000"), "not positive semidefinite"),
     "push-sum first": ("push_sum", lambda data: data.update(first=data["steps"]), "in every step"),
     "no graph": ("push_sum", lambda data: data["problem"].pop("gain"), "a call here must be"),

@@ -65,7 +65,7 @@ def a_round_later(c):
         (a_round_later, "reaches the measure"),
         (asks_at_what_was_sent, "reaches a call"),
         (as_a_compressor, "has no mask"),
-        (with_a_sample, "gradients and gossip only"),
+        (with_a_sample, "does not go with 'sample'"),
     ],
 )
 def test_an_edited_certificate_is_refused(certificate, edit, why):
