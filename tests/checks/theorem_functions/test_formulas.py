@@ -78,6 +78,52 @@ def test_a_function_with_a_loop_is_run():
     assert not checked(summed, bad=False).results[0].to_json()["function"]["compares_formulas"]
 
 
+# --- choices outside `over`, with limits that move ---
+
+BESIDE_T = {
+    "a count below T": lambda let, T: let.integer("H", 1, T),
+    "a real below T": lambda let, T: let.real("H", at_most=T),
+    "a real above 1/T": lambda let, T: 1 / let.real("H", at_least=1 / T),
+    "a real above -T": lambda let, T: let.real("H", at_least=-T, at_most=2),
+}
+
+
+@pytest.mark.parametrize("name", BESIDE_T)
+def test_a_choice_on_which_the_constant_may_depend_does_not_follow_its_limit(name):
+    def looks_false(over, power):
+        def corollary(let, bad):
+            T = let.integer("T")
+            let.order("rate", 2 * T**-0.5 + BESIDE_T[name](let, T) ** 2 / T, T**-power, over=over)
+
+        return checked(corollary, bad=False).results[0].looks_false
+
+    assert not looks_false("T", 0.5)
+    assert looks_false("T H", 0.5) and looks_false("T", 0.6)
+
+
+@pytest.mark.parametrize("bad", [False, True])
+@pytest.mark.parametrize("name", ["a count below T", "a real below T"])
+def test_neither_does_it_in_runs(name, bad):
+    def summed(let, bad):
+        T = let.integer("T")
+        H = BESIDE_T[name](let, T)
+        let.order("rate", sum(1 / T**2 + H**3 / T**3 for _ in range(T)), T ** (-1.5 if bad else -1), over="T")
+
+    assert checked(summed, bad).results[0].looks_false == bad
+
+
+@pytest.mark.parametrize("bad", [False, True])
+@pytest.mark.parametrize("has_loop", [False, True])
+def test_a_step_size_follows_a_limit_that_leaves_it_no_choice(has_loop, bad):
+    def corollary(let, bad):
+        T = let.integer("T")
+        eta = let.real("eta", at_most=T**-0.5)
+        way = sum(eta for _ in range(T)) if has_loop else eta * T
+        let.order("rate", 1 / way + eta, T ** (-1 if bad else -0.5), over="T")
+
+    assert checked(corollary, bad).results[0].looks_false == bad
+
+
 # --- corollaries that strain the arithmetic ---
 
 

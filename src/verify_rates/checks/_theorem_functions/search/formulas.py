@@ -17,10 +17,12 @@ import numpy as np
 from flint import arb, ctx
 
 from verify_rates.checks._theorem_functions.execution import intervals
+from verify_rates.checks._theorem_functions.execution.adversary import split
 from verify_rates.checks._theorem_functions.execution.cases import COUNT
 from verify_rates.checks._theorem_functions.execution.digits import clear_caches, replacing
 from verify_rates.checks._theorem_functions.execution.functions import Skip
 from verify_rates.checks._theorem_functions.execution.intervals import Interval, Undecided, enclose
+from verify_rates.checks._theorem_functions.execution.trial import Statement
 from verify_rates.checks._theorem_functions.search.findings import FEWEST_CASES, Finding, Growth
 from verify_rates.checks._theorem_functions.search.runner import Runner
 
@@ -38,7 +40,7 @@ MOST_OPEN = 5  # after so many open directions, more digits are not worth their 
 class _FormulaLet:
     """The words of ``let`` that a formula needs, at s = 10^digits.  Any other word raises AttributeError."""
 
-    def __init__(self, statement: str, fixed: Mapping[str, float], powers: dict[str, int], digits: float) -> None:
+    def __init__(self, statement: Statement, fixed: Mapping[str, float], powers: dict[str, int], digits: float) -> None:
         self._statement, self._fixed, self._powers, self._digits = statement, fixed, powers, digits
         self.values: dict[str, arb] = {}
         self.at_limit: list[str] = []  # the choices that stay next to a lower limit which moves
@@ -47,8 +49,15 @@ class _FormulaLet:
     def real(self, name: str, **limits: Interval) -> Interval:
         low = intervals.maximum([limits[key] for key in ("above", "at_least") if key in limits] or [0])
         high = intervals.minimum(limits.get("below", math.inf), limits.get("at_most", math.inf))
+        return self._choose(name, low, high, limits)
+
+    def _choose(self, name: str, low: Interval, high: Interval, limits: Mapping[str, Interval | float]) -> Interval:
+        """Return a number from low to high.  Those of the typed ``limits`` that are intervals may move with s."""
+        may_move = any(isinstance(limit, Interval) for limit in limits.values())
         odds = enclose(10) ** (self._powers.get(name, 0) * self._digits)
-        if high < math.inf:
+        if may_move and not self._statement.ranges_over(split(name)[0]):
+            value = _near_one(low, high)
+        elif high < math.inf:
             value = (low + high * odds) / (1 + odds)
         elif odds < 1 and isinstance(limits.get("above"), Interval):  # a denominator may vanish at a strict limit
             value = low + (abs(low) or 1) * odds
@@ -66,7 +75,8 @@ class _FormulaLet:
         """Return one whole number that surely lies within the limits."""
         low, high = intervals.ceil(at_least).high, enclose(at_most).low
         high = intervals.floor(at_most).low if high.is_finite() else high
-        value = round(self.real(name, at_least=Interval(low, low), at_most=Interval(high, high))).high
+        limits = {"at_least": at_least, "at_most": at_most}
+        value = round(self._choose(name, Interval(low, low), Interval(high, high), limits)).high
         if self._powers.get(name, 0) < 0 and not high.is_finite() and isinstance(at_least, Interval):
             value = (low + 1).upper()  # at the limit itself, a vanishing denominator would give no number
             self.at_limit.append(name)
@@ -79,13 +89,20 @@ class _FormulaLet:
 
     def order(self, name: str, left: Interval, right: Interval | list[Interval], *, over: object) -> None:
         total = enclose(sum(right) if isinstance(right, (list, tuple)) else right)
-        if name == self._statement and total > 0:
+        if name == self._statement.name and total > 0:
             self.ratio = intervals.maximum(self.ratio, left / total)
 
     def claim(self, name: str, left: Interval, right: Interval | list[Interval]) -> None:
         """Leave explicit bounds to the other searches."""
 
     equal = claim
+
+
+def _near_one(low: Interval, high: Interval) -> Interval:
+    """Return a number between the limits that follows one only if it must.  It is 2 in [1, T], and 2 T from T on."""
+    nearest = intervals.minimum(intervals.maximum(low, 1), high)
+    reach = 2 * intervals.maximum(abs(nearest), 1)
+    return (intervals.maximum(low, nearest - reach) + intervals.minimum(high, nearest + reach)) / 2
 
 
 def compare_formulas(runner: Runner, finding: Finding) -> None:
@@ -95,7 +112,7 @@ def compare_formulas(runner: Runner, finding: Finding) -> None:
     for powers in directions:
         named = dict(zip(finding.parameters, powers, strict=True))
         for refinement in REFINEMENTS if left_open < MOST_OPEN else REFINEMENTS[:1]:
-            evaluate = cache(partial(_evaluate, runner, finding.statement.name, named, refinement))
+            evaluate = cache(partial(_evaluate, runner, finding.statement, named, refinement))
             try:
                 if all(_gains(evaluate(digits).ratio, evaluate(2 * digits).ratio) for digits in SQUARINGS):
                     finding.growth, finding.is_formula = _describe_growth(evaluate), True
@@ -124,9 +141,11 @@ def _list_directions(are_counts: Sequence[bool]) -> list[tuple[int, ...]]:
     return list(dict.fromkeys(inside + at_limits))
 
 
-def _evaluate(runner: Runner, name: str, powers: dict[str, int], refinement: int, digits: float) -> _FormulaLet:
+def _evaluate(
+    runner: Runner, statement: Statement, powers: dict[str, int], refinement: int, digits: float
+) -> _FormulaLet:
     """The ratio stays 0 if the case breaks an assumption or has no value."""
-    let = _FormulaLet(name, runner.theorem.fixed, powers, digits)
+    let = _FormulaLet(statement, runner.theorem.fixed, powers, digits)
     bits = refinement * int(LEAST_BITS + BITS_PER_DIGIT * digits * sum(map(abs, powers.values())))
     # Far out, unequal numbers come as close as a tie.  So there it takes the highest precision to call one.
     intervals.ALLOWS_TIES.set(digits <= 2 * NEAR or refinement == REFINEMENTS[-1])

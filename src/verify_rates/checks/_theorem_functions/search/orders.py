@@ -7,8 +7,9 @@ For example, if a bound says 1/T^2 where the error is 1/T, each stride multiplie
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
-from itertools import pairwise
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from itertools import filterfalse, pairwise
 
 from verify_rates.checks._theorem_functions.execution.cases import FAR, POSITIVE, Case
 from verify_rates.checks._theorem_functions.execution.evaluation import Evaluation
@@ -18,7 +19,7 @@ from verify_rates.checks._theorem_functions.search import moves
 from verify_rates.checks._theorem_functions.search.confirmation import draw_seeds
 from verify_rates.checks._theorem_functions.search.findings import WHOLE, Growth
 from verify_rates.checks._theorem_functions.search.local_search import DROPPED, TINY, LocalSearch, Scored
-from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, UNFINISHED, NeedsDoubles
+from verify_rates.checks._theorem_functions.search.runner import MOST_WORK, UNFINISHED, NeedsDoubles, Runner
 
 STRIDE = math.log(4)
 MIN_EXPONENT = 0.15  # slower growth may be a logarithm
@@ -27,6 +28,7 @@ MIN_CONSTANT = 100  # an absolute or sampled constant below it is no surprise
 HUGE_CONSTANT = 1e6  # is reported even if its growth is not steady
 ENOUGH_WORK = 20_000  # growth that lasts until a run is this long is not followed further
 LARGEST_SIZE = 4100
+SEEDS = range(16)  # of a sampled run that is repeated with other values
 
 
 class Ray:
@@ -135,5 +137,37 @@ def keep_growth(search: LocalSearch, runs: Sequence[Evaluation], probe: Evaluati
         if isinstance(skip, NeedsDoubles) or str(skip) in UNFINISHED:
             search.suspect(runs[-1], f"its hidden constant grew to {runs[-1].worst(search.name).ratio:.3g}, but {skip}")
         return
+    if held := _find_drifting(search, runs, shown):
+        again = [new for run in runs[-3:] if (new := _repeat_with(search, run, held))]
+        if len(again) < 3 or any(run.worst(search.name).ratio <= 0 for run in again):
+            return
+        exponents = zip(Ray(search, runs[-3:]).exponents, Ray(search, again).exponents, strict=True)
+        if any(new < min(old / 2, MIN_EXPONENT) for old, new in exponents):
+            return
+        runs, shown = again, [run.trial.shown for run in again]
     values = [{name: to_data(value) for name, value in one.items()} for one in shown]
     search.aim.growth = Growth(values, [run.worst(search.name).ratio for run in runs], runs[-1].is_exact, parameter)
+
+
+def _find_drifting(search: LocalSearch, runs: Sequence[Evaluation], shown: list[dict[str, object]]) -> dict[str, float]:
+    """Return a fixed value for each number outside ``over`` that moved along a family, but need not have.
+
+    A case gives H <= T as a share of T.  So H grows with T, although the hidden constant may depend on it.
+    """
+    held: dict[str, float] = {}
+    for name in filterfalse(search.aim.statement.ranges_over, runs[-1].trial.choices):
+        first = shown[0].get(name)
+        if isinstance(first, (int, float)) and first != shown[-1].get(name):
+            tries = (held | {name: value} for value in (2, 1, first))  # the terms of a large value may hide a growth
+            held = next((one for one in tries if all(_repeat_with(search, runs[k], one) for k in (-3, -1))), held)
+    return held
+
+
+def _repeat_with(search: LocalSearch, run: Evaluation, held: Mapping[str, float]) -> Evaluation | None:
+    """Evaluate a case again with some numbers fixed.  Return None if its limits or assumptions forbid them."""
+    theorem = search.runner.theorem
+    runner = Runner(replace(theorem, fixed={**theorem.fixed, **held}), search.runner.price)
+    outcomes = len(run.paths) if run.is_exact else 0
+    again = runner.attempt(run.trial.case, 2 * MOST_WORK * len(SEEDS), SEEDS, outcomes=outcomes, shows=True)
+    search.runner.spent += runner.spent
+    return again
