@@ -15,7 +15,7 @@ PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
 
 STEPS := theorems verdicts proofs comparisons complexities limits tables timings docs gallery figures notebooks reference stub
 
-.PHONY: install demo lean verify test audit exhaustive lint types imports $(STEPS) release-check site clean
+.PHONY: install demo lean verify test audit exhaustive lint types imports $(STEPS) release-tests release-check site clean
 
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
@@ -44,6 +44,9 @@ audit: $(VENV)/.installed-dev lean
 
 exhaustive: $(VENV)/.installed-dev lean
 	$(PYTEST) -m exhaustive
+
+release-tests: $(VENV)/.installed-dev lean
+	$(PYTEST) -m exhaustive --release="$$($(BIN)/python -c 'import verify_rates; print(verify_rates.__version__)')"
 
 lint: $(VENV)/.installed-dev types imports
 	$(BIN)/ruff check .

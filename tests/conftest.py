@@ -23,6 +23,7 @@ WITH_LARGE_LIBRARIES = ("test_cluster.py", "test_conformance.py", "test_real_cod
 
 def pytest_addoption(parser):
     parser.addoption("--listed-skips", action="store_true", help="fail a skip whose reason is not listed")
+    parser.addoption("--release", metavar="VERSION", help="keep only the exhaustive cases that this release runs")
 
 
 def pytest_configure(config):

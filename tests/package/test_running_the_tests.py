@@ -2,7 +2,9 @@
 
 import re
 from pathlib import Path
+from types import SimpleNamespace
 
+import marks as plugin
 import pytest
 
 TESTS = Path(__file__).parents[1]
@@ -41,6 +43,21 @@ def test_a_sweep_leaves_only_its_named_cases_in_ci(pytester, run, marks, count):
 def test_a_thinned_sweep_keeps_its_cases_of_ci(pytester, run, options, count):
     pytester.makepyfile(SWEEP.format(2).replace("def test_sweep", "@pytest.mark.thinned(1)\ndef test_sweep"))
     run(*options).assert_outcomes(passed=count)
+
+
+def test_a_release_runs_the_guides_and_a_share_of_a_thinned_sweep(pytester, run):
+    thinned = SWEEP.format(2).replace("def test_sweep", "@pytest.mark.thinned(0)\ndef test_sweep")
+    pytester.makepyfile(test_guides=thinned, test_other=thinned.replace("range(5)", "range(200)"))
+    listed = run("-m", "exhaustive", "--release=1.6.0", "--collect-only", "-q").stdout.str()
+    assert listed.count("test_guides.py::") == 3
+    assert 10 <= listed.count("test_other.py::") <= 30
+    assert all(any(TESTS.rglob(name)) for name in plugin.IN_EVERY_RELEASE)
+
+
+def test_ten_releases_run_every_case_once():
+    for k in range(50):
+        case = SimpleNamespace(path=Path("test_a.py"), nodeid=f"test_a.py::test[{k}]", get_closest_marker=bool)
+        assert sum(plugin.is_in_release(case, f"1.{minor}.0") for minor in range(6, 16)) == 1
 
 
 def test_a_named_case_must_exist(pytester, run):
