@@ -221,4 +221,4 @@ def test_a_claim_with_a_proof_for_some_values_was_not_only_searched(scope, monke
 def test_a_papers_own_factor_must_stand_in_something_that_was_tested(is_tested):
     stated = under_own_condition("gamma <= 1/(L*sqrt(B))")
     tested = {"terms": [], "limits": [{"limit": stated.when[0], "is_tested": is_tested}]}
-    assert ("how it depends on B" in why_undecided(stated, tested, "")) != is_tested
+    assert ("how it depends on B" in why_undecided(stated, tested, [])) != is_tested

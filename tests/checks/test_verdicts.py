@@ -1,12 +1,29 @@
 """Verdicts say no more than the evidence: statuses, intervals and samples each have the last word where they should."""
 
+import json
 import math
+import pickle
+from dataclasses import replace
 
 import numpy as np
 import pytest
 
+from verify_rates.checks._attacks import orders
 from verify_rates.checks._base.statistics import e_value
-from verify_rates.checks._base.verdicts import LEVEL, Check, State, Verdict, disputed, judge, outcome
+from verify_rates.checks._base.verdicts import (
+    LEVEL,
+    Check,
+    State,
+    Status,
+    Verdict,
+    check_from,
+    disputed,
+    failure,
+    judge,
+    outcome,
+)
+from verify_rates.checks._evidence import mutated
+from verify_rates.checks._search_limits import why_undecided
 from verify_rates.checks.reports.result import Result
 from verify_rates.theory.claims import Claim
 
@@ -103,6 +120,48 @@ def test_a_stored_status_has_a_state_and_a_reason(text, state, reason):
     assert stored.state is state
     assert stored.reason == reason
     assert stored.to_json()["status"] == text
+
+
+@pytest.mark.parametrize("state", State)
+def test_the_state_does_not_depend_on_the_words(state):
+    made = check(0.5, 0.6, status=Status("ok: in other words", state)).with_remark("copied")
+    for one in (made, pickle.loads(pickle.dumps(made)), check_from(json.loads(json.dumps(made.to_json())))):
+        assert (one.state, one.status) == (state, "ok: in other words")
+    assert failure(made.status).state is state
+    assert replace(made, status=failure("not applicable: said a solver")).state is State.FAILED
+
+
+@pytest.mark.parametrize("state", ["fine", None, [], 1])
+def test_an_unknown_state_is_refused(state):
+    with pytest.raises(ValueError, match="unknown state"):
+        check_from(check(0.5, 0.6).to_json() | {"state": state})
+
+
+@pytest.mark.parametrize(
+    "remark",
+    [
+        "the measure may be negative, so a sample cannot refute the claim",
+        "a sample cannot show that all runs stay where the gradients are bounded",
+    ],
+)
+def test_only_an_old_file_says_in_words_that_a_sample_cannot_refute(remark):
+    def with_lower_bound(entry):
+        return mutated(Result(CLAIM, Verdict.CONSISTENT, [check_from(entry)], ""), 0.1).verdict
+
+    entry = Check("small problem", {}, 1.0, 0.9, math.inf, samples=[0.9] * 40, message=f"40 runs; {remark}").to_json()
+    assert with_lower_bound(entry) is Verdict.REFUTED
+    assert with_lower_bound(entry | {"cannot_refute": True, "message": ""}) is Verdict.INCONCLUSIVE
+    del entry["state"]
+    assert with_lower_bound(entry) is Verdict.INCONCLUSIVE
+
+
+@pytest.mark.parametrize("first_value", [0.5, 2.0])
+def test_a_failure_under_a_looser_condition_is_recorded(first_value, monkeypatch):
+    values = iter([first_value, 0.5])
+    monkeypatch.setattr(orders, "_search_order", lambda *_, **__: [check(next(values), math.inf, proves=False)])
+    claim = replace(CLAIM, bound="O(1/N)", when=("gamma <= O(1/L)",))
+    checks = [replace(one, message="") for one in orders.check_order(claim, 0, list)]
+    assert ("looser reading" in why_undecided(claim, {}, checks)) == (first_value > 1)
 
 
 def test_relations():

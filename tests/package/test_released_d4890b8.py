@@ -63,7 +63,8 @@ def test_a_report_meets_the_schema():
 def test_the_results_of_a_report_open_whole(entry):
     result = from_json(claims()[entry["id"]], entry)
     assert result.verdict.value == entry["verdict"]
-    assert [check.to_json() for check in result.checks] == entry["checks"]
+    with_states = [stored | {"state": stored["status"].replace(" ", "_")} for stored in entry["checks"]]
+    assert [check.to_json() for check in result.checks] == with_states
 
 
 def test_a_sweep_writes_the_same_table(tmp_path):

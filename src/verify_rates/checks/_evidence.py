@@ -96,7 +96,7 @@ def _cut_short(result: Result) -> Result:
     clauses = [clause for clause in clauses if CUT_SHORT not in clause]
     has_doubt = any(CUT_SHORT not in check.status for check in undecided(result.checks) if check.state is State.FAILED)
     message = [*clauses[:1], f"but {CUT_SHORT}", ADVICE, *clauses[1:]] if has_doubt else [CUT_SHORT, ADVICE, *clauses]
-    cut = Check("search", {}, None, math.nan, math.nan, status=State.CUT_SHORT.value, message=CUT_SHORT)
+    cut = Check("search", {}, None, math.nan, math.nan, status=State.CUT_SHORT, message=CUT_SHORT)
     return replace(result, verdict=Verdict.INCONCLUSIVE, checks=[*result.checks, cut], message="; ".join(message))
 
 
@@ -123,7 +123,7 @@ def _controlled(result: Result) -> Result:
     if control.is_blind(claim, result.checks):
         reason = control.BLIND
     elif result.tested and claim.chooses_points and claims().get(claim.id) != claim:
-        reason = why_no_pass(claim, result.tested) or why_undecided(claim, result.tested, result.message)
+        reason = why_no_pass(claim, result.tested) or why_undecided(claim, result.tested, result.checks)
     return replace(result, verdict=Verdict.INCONCLUSIVE, message=f"{reason}; {result.message}") if reason else result
 
 
@@ -255,9 +255,9 @@ def _unless_signed(check: Check, factor: float) -> Check:
     """The check, or no evidence if its sample would refute a bound on a measure that may be negative."""
     refutes = check.samples and outcome(replace(check, evidence_against=None), factor) is Verdict.REFUTED
     if refutes and check.kind == small.CHECK:
-        return replace(check, status="this sample cannot refute the claim") if small.is_doubted(check) else check
+        return replace(check, status=State.FAILED.because("its sample cannot refute")) if check.cannot_refute else check
     if refutes and "letters" in check.parameters and may_be_negative(check.parameters, check.parameters["letters"]):
-        return replace(check, status="the measure may be negative, so a sample cannot refute the claim")
+        return replace(check, status=State.FAILED.because("the measure may be negative, so a sample cannot refute"))
     return check
 
 

@@ -5,24 +5,23 @@ Each reason is a clause for the answer, which is then inconclusive.  A proof mak
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
-from verify_rates.checks._attacks.orders import at_its_strictest
 from verify_rates.checks._attacks.quantifiers.check import is_quantified
 from verify_rates.checks._attacks.small_problems.space import factors_of_assumptions
 from verify_rates.checks._attacks.tested_symbols import idle_symbols
-from verify_rates.checks._base.arithmetic import comparisons
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.stated_ranges import excludes
+from verify_rates.checks._base.verdicts import Check
 from verify_rates.theory.claims import Claim
 
 LARGE_FACTOR = 10.0  # a claim that rules out this factor of growth may pass on runs
 
 
-def why_undecided(claim: Claim, tested: Json, message: str) -> str:
+def why_undecided(claim: Claim, tested: Json, checks: Sequence[Check]) -> str:
     """Return a clause on what the search could not reach; empty if nothing is in doubt."""
     reasons = list(_untested_factors(claim, tested))
-    if _has_failed_with_looser_conditions(claim, message):
+    if _has_failed_with_looser_conditions(claim, checks):
         reasons.append("one did with a ten times looser reading of O(...) in its conditions")
     return f"no run beat the bound, but {', and '.join(reasons)}" if reasons else ""
 
@@ -36,10 +35,9 @@ def _untested_factors(claim: Claim, tested: Json) -> Iterator[str]:
         yield f"none tested how it depends on {' and '.join(idle)}"
 
 
-def _has_failed_with_looser_conditions(claim: Claim, message: str) -> bool:
+def _has_failed_with_looser_conditions(claim: Claim, checks: Sequence[Check]) -> bool:
     """The search takes its strictest reading only after a refutation, which that may have moved out of its reach.
 
     Error feedback with ``gamma <= c sqrt(delta)/L`` fails where delta is below about c^2, however small c is.
     """
-    strictest = set(at_its_strictest(claim).when).difference(claim.when, comparisons(claim.when))
-    return not is_quantified(claim) and any(condition in message for condition in strictest)
+    return not is_quantified(claim) and any(check.failed_when_looser for check in checks)

@@ -182,9 +182,17 @@ def test_the_schema_names_every_field():
         set(data) == set(schema()["properties"]) == {*schema()["required"], "refuted_from", "errata"}
     )  # older reports lack them
     for name, entry in (("claim", data["claims"][0]), ("check", data["claims"][0]["checks"][0])):
-        if_they_apply = {"function", "every_n", "conditional_on", "assumes", "tested"}
+        if_they_apply = {
+            "function",
+            "every_n",
+            "conditional_on",
+            "assumes",
+            "cannot_refute",
+            "failed_when_looser",
+            "tested",
+        }
         assert set(entry) == set(schema()["$defs"][name]["properties"]) - if_they_apply
-        assert set(entry) - {"attack", "printed", "proof", "scope", "question"} == set(
+        assert set(entry) - {"attack", "printed", "proof", "scope", "question", "state"} == set(
             schema()["$defs"][name]["required"]
         )
 

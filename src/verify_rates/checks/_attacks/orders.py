@@ -44,7 +44,7 @@ from verify_rates.checks._attacks.small_problems.joint_finding import search_all
 from verify_rates.checks._attacks.worst_cases import LENGTHS, worst_cases_at_doubling_n
 from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, hides_a_constant, names_in
 from verify_rates.checks._base.records import Numbers
-from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
+from verify_rates.checks._base.verdicts import Check, State, Verdict, failure, outcome
 from verify_rates.errors import UsageError
 from verify_rates.theory._notation.claim_parser import parse
 from verify_rates.theory._notation.paper_notation import asks_for_whole_rounds, quantifiers_in
@@ -73,6 +73,7 @@ def check_order(claim: Claim, seed: int, evidence: Evidence) -> list[Check]:
     if outcome(checks[0]) is Verdict.REFUTED:  # the author may have meant a still smaller constant
         strict = at_its_strictest(claim)
         checks = _search_order(strict, seed, evidence, furthest=True)
+        checks[-1] = replace(checks[-1], failed_when_looser=True)
     shown = [text for text in strict.when if not asks_for_whole_rounds(text)]  # rounds are whole anyway
     reading = f"the conditions were read as {' and '.join(shown)} in the search"
     return [*checks[:-1], checks[-1].with_remark(reading)]
@@ -115,7 +116,7 @@ def _convert_to_checks(claim: Claim, finding: Finding, evidence: Evidence) -> li
         answer = f"no C works: {finding.reason}; the witness beats the bound with C = {constant:g}"
         return [finding.check, Check(KIND, {}, None, math.inf, math.inf, message=answer, tested=tested)]
     if finding.outcome == "inconclusive" and not finding.needs:
-        status, message = finding.reason, finding.sentence
+        status, message = failure(finding.reason), finding.sentence
         return [Check(KIND, finding.closest, None, math.nan, math.nan, status=status, message=message, tested=tested)]
 
     needs = list(finding.needs)
@@ -143,7 +144,7 @@ def _report_needed_constant(claim: Claim, finding: Finding, needs: list[Need]) -
         message = f"{doubt}; {message}"
     elif is_large:
         message = f"{ONLY_LARGE}: {message}"
-    status = message if is_large or doubt else State.OK
+    status = failure(message) if is_large or doubt else State.OK
     return Check(KIND, dict(largest.where), None, largest_exact, math.inf, status=status, message=message)
 
 

@@ -13,7 +13,7 @@ import math
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, field, fields, replace
-from typing import Any, SupportsFloat
+from typing import Any, SupportsFloat, cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import plain
@@ -47,12 +47,9 @@ _SEARCHES = {
     "constant": "search for a constant",
     TERM_BY_TERM: "search term by term",
 }  # kinds that have no single point
-_OPTIONAL = (
-    "every_n",
-    "conditional_on",
-    "assumes",
-    "tested",
-)  # fields of a check that JSON leaves out where they are empty
+# The fields of a check that JSON leaves out where they are empty.
+_OPTIONAL = ("every_n", "conditional_on", "assumes", "tested", "cannot_refute", "failed_when_looser")
+_OLD_DOUBTS = ("so a sample cannot refute the claim", "a sample cannot show that all runs stay")
 _NOT_FINITE = {"inf": math.inf, "-inf": -math.inf, "nan": math.nan}  # JSON has them as texts
 
 
@@ -93,13 +90,29 @@ class State(enum.StrEnum):
     CUT_SHORT = "the search was cut short at its limit of work"
     FAILED = "failed"
 
-    def because(self, reason: object) -> str:
+    def because(self, reason: object) -> Status:
         """The status of a check in this state.
 
         >>> Check("runs", {}, None, 0, 0, status=State.UNSUPPORTED.because("a sign")).reason
         'a sign'
         """
-        return f"{self}: {reason}"
+        return Status(f"{self}: {reason}", self)
+
+
+class Status(str):
+    """A sentence that carries its state, so that the two are always replaced together."""
+
+    state: State
+
+    def __new__(cls, text: str, state: State = State.FAILED) -> Status:
+        status = super().__new__(cls, text)
+        status.state = state
+        return status
+
+
+def failure(reason: str) -> Status:
+    """The status of a check that failed for this reason, whatever its words.  A status keeps its own state."""
+    return reason if isinstance(reason, Status) else Status(reason)
 
 
 _STATES = {state.value: state for state in State}
@@ -125,6 +138,8 @@ class Check:
     conditional_on : the user's operators on whose declared inequalities ``upper`` rests.
     assumes : what ``upper`` assumes of the step's calls, beyond the claim's setting.
     tested : for a search on parabolas, what its runs did and did not test; ``schema.json`` describes it.
+    cannot_refute : its sample refutes no bound, for example because the measure may be negative.
+    failed_when_looser : a run beat the bound under a looser reading of O(...) in the conditions.
     """
 
     kind: str
@@ -133,7 +148,7 @@ class Check:
     lower: float
     upper: float
     relation: str = "<="
-    status: str = "ok"
+    status: str = State.OK
     proves: bool = False
     certified: bool = False
     rtol: float = RTOL_RUN
@@ -148,14 +163,18 @@ class Check:
     conditional_on: list[str] = field(default_factory=list)
     tested: Json | None = None
     assumes: list[str] = field(default_factory=list)
+    cannot_refute: bool = False
+    failed_when_looser: bool = False
 
     def __post_init__(self) -> None:
-        object.__setattr__(self, "status", str(self.status))
+        if not isinstance(self.status, Status):  # a bare state, or the text of an old file or of a user's own check
+            state = _STATES.get(str(self.status).partition(": ")[0], State.FAILED)
+            object.__setattr__(self, "status", Status(self.status, state))
 
     @property
     def state(self) -> State:
-        """A status of a solver or a run that names no state is a failure."""
-        return _STATES.get(self.status.partition(": ")[0], State.FAILED)
+        """Whether the check is evidence."""
+        return cast(Status, self.status).state
 
     @property
     def reason(self) -> str:
@@ -178,16 +197,24 @@ class Check:
         return replace(self, certified=True).with_remark(f"certified in fractions to a factor 1+{float(inflation):g}")
 
     def to_json(self) -> Json:
-        return plain({name: value for name, value in asdict(self).items() if value or name not in _OPTIONAL})
+        data = asdict(self) | {"status": str(self.status), "state": self.state.name.lower()}
+        return plain({name: value for name, value in data.items() if value or name not in _OPTIONAL})
 
     to_dict = to_json
 
 
 def check_from(entry: Point) -> Check:
     """A check from its plain data; ValueError where it is one of another version."""
-    if {*entry, *_OPTIONAL} != {known.name for known in fields(Check)}:
+    data = {name: value if name == "witness" else restored(value) for name, value in entry.items() if name != "state"}
+    if {*data, *_OPTIONAL} != {known.name for known in fields(Check)}:
         raise ValueError("a check of another version")
-    return Check(**{name: value if name == "witness" else restored(value) for name, value in entry.items()})
+    if "state" not in entry:  # before version 1.6, only the sentences had these facts
+        data["cannot_refute"] = any(phrase in str(data["message"]) for phrase in _OLD_DOUBTS)
+    elif state := State.__members__.get(str(entry["state"]).upper()):
+        data["status"] = Status(data["status"], state)
+    else:
+        raise ValueError("a check in an unknown state")
+    return Check(**data)
 
 
 def restored(value: object) -> Any:

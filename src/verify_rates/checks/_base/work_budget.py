@@ -10,11 +10,11 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 
-from verify_rates.checks._base.verdicts import State
+from verify_rates.checks._base.verdicts import State, Status
 from verify_rates.theory._closed_forms import work_budget
 
 SECONDS = {"quick": 55.0, "full": 330.0}  # for the searches and the proof of a claim together
-CUT_SHORT = State.CUT_SHORT.value
+CUT_SHORT = Status(State.CUT_SHORT.value, State.CUT_SHORT)
 ADVICE = "the full suite (--suite full) allows six times as much work"
 
 

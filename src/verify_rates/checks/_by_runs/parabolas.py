@@ -351,7 +351,7 @@ def _of_sample(claim: Claim, run: Run, values: Numbers, blank: Check, drawn: Sam
     if not drawn.random:
         return replace(check, seeds=[])
     if not _never_negative(run):
-        return replace(check, samples=best.tolist(), evidence_against=0.0, message=message + SIGNED)
+        return replace(check, samples=best.tolist(), evidence_against=0.0, cannot_refute=True, message=message + SIGNED)
     return replace(check, samples=best.tolist(), evidence_against=min(e_value(row, bound) for row in safe) / LOOKS)
 
 

@@ -40,7 +40,7 @@ from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS, stride_of
 from verify_rates.checks._base.points import steps_of
 from verify_rates.checks._base.records import Arguments, Measure, Values
 from verify_rates.checks._base.statistics import e_value
-from verify_rates.checks._base.verdicts import RTOL_RUN, Check, State, no_evidence
+from verify_rates.checks._base.verdicts import RTOL_RUN, Check, State, failure, no_evidence
 from verify_rates.checks._by_runs.membership import letters_of_terms, other_class, other_constant, other_letter
 from verify_rates.checks._by_runs.signs import never_negative
 from verify_rates.errors import Unsupported, UsageError
@@ -538,7 +538,7 @@ def _with_its_accuracy(check: Check, mean: float, slack: float) -> Check:
         return check
     if math.isinf(slack):
         reason = f"{check.message}, but {NO_ACCURACY}"
-        return replace(check, status=reason, message=reason)
+        return replace(check, status=failure(reason), message=reason)
     sure = f"of which only {ratio_text(check.lower, check.bound) if check.lower else 0} is sure"
     return replace(check, message=f"{check.message}, {sure}, since the measure may be off by {slack:.2g}")
 
@@ -559,7 +559,7 @@ def measured(claim: Claim, kind: str, point: Point, made: Arguments, values: Val
         lower=float(np.mean(safe)),
         upper=mean + slack,
         relation=claim.relation,
-        status=NO_NUMBER if math.isnan(mean) else State.OK,
+        status=failure(NO_NUMBER) if math.isnan(mean) else State.OK,
         rtol=RTOL_RUN,
         solver=trials["engine"],
         seeds=[made["seed"], made["trials"]],
@@ -572,5 +572,5 @@ def measured(claim: Claim, kind: str, point: Point, made: Arguments, values: Val
     evidence = min(e_value(row, bound) for row in lowered(trials["candidates"], slack))
     check = replace(check, upper=math.inf, samples=safe.tolist(), evidence_against=evidence)
     if evidence >= 1 and may_be_negative(made, values):
-        return replace(check, evidence_against=0.0, message=check.message + SIGNED)
+        return replace(check, evidence_against=0.0, cannot_refute=True, message=check.message + SIGNED)
     return check

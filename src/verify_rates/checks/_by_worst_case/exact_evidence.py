@@ -35,6 +35,7 @@ from verify_rates.checks._base.verdicts import (
     State,
     Verdict,
     disputed,
+    failure,
     no_evidence,
     outcome,
 )
@@ -204,8 +205,8 @@ def _ends(worst: WorstCase) -> str:
 
 def _status(worst: WorstCase) -> str:
     if not worst.ok:
-        return f"{worst.status}: {worst.message}"
-    return State.OK if worst.rigorous else "not verified"
+        return failure(f"{worst.status}: {worst.message}")
+    return State.OK if worst.rigorous else failure("not verified")
 
 
 def _with_witness(check: Check, point: Point, instance: Json) -> Check:

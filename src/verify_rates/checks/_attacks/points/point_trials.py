@@ -26,7 +26,7 @@ from verify_rates.checks._attacks.points.record import Front
 from verify_rates.checks._attacks.points.summands import largest_term
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.records import Values
-from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome, shown
+from verify_rates.checks._base.verdicts import Check, State, Verdict, failure, outcome, shown
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory.protocols.evidence import IDENTITY_RTOL
 
@@ -93,7 +93,7 @@ def checked(check_at: Callable[[Values], Check], point: Values) -> Check:
     except (NotApplicable, UsageError, Unsupported):
         status: str = State.NOT_APPLICABLE
     except Exception as error:  # the point counts as undecided, and the search goes on
-        status = f"{type(error).__name__}: {error}"
+        status = failure(f"{type(error).__name__}: {error}")
     return Check("attack", point, None, math.nan, math.nan, status=status)
 
 

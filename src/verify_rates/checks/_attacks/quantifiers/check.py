@@ -39,7 +39,7 @@ from verify_rates.checks._base.arithmetic import NO_VALUE, NoLetter, formula, na
 from verify_rates.checks._base.ignored_symbols import letters_of
 from verify_rates.checks._base.letters import NotApplicable
 from verify_rates.checks._base.records import Numbers
-from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, judge, outcome, shown
+from verify_rates.checks._base.verdicts import PASSES, Check, State, Verdict, failure, judge, outcome, shown
 from verify_rates.checks._base.work_budget import OutOfWork
 from verify_rates.theory._notation.paper_notation import asks_for_whole_rounds, quantifiers_in
 from verify_rates.theory._notation.printed_theorem import ACCURACY, LARGE, SMALL
@@ -214,7 +214,7 @@ class _Game:
                     f"one choice of {listed(list(choice))} failed at {where}, and the runs with another one "
                     f"could not test the dependence on {listed(names)}"
                 )
-                return [*checks, _answer(f"{reason}; {_choice_in_words(choice)}", status=reason)]
+                return [*checks, _answer(f"{reason}; {_choice_in_words(choice)}", status=failure(reason))]
         return []
 
     def _refute_every_choice(self, checks: list[Check], constants: Numbers) -> list[Check]:
@@ -307,12 +307,12 @@ class _Game:
                 f"no formula was found for {listed(list(self.claim.exists))} that meets the conditions at all "
                 "parameters; if they can only be met at some, say at which in when"
             )
-            return [_answer(reason, status=reason)]
+            return [_answer(reason, status=failure(reason))]
         unshown = [f"for every choice of {listed(list(self.claim.exists))}"] if self.claim.exists else []
         unshown += [f"with {self._limits_in_words}"] if self.limits else []
         reason = f"no search passed, but the bound was not shown to fail {' and '.join(unshown)}"
         reason += f"; {self.failure_reports[-1]}"
-        return [_answer(reason, status=reason)]
+        return [_answer(reason, status=failure(reason))]
 
 
 def _largest_constant(checks: list[Check]) -> float:

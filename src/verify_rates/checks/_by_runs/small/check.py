@@ -25,7 +25,7 @@ from verify_rates.checks._base.pieces.world import Sampling
 from verify_rates.checks._base.points import steps_of, whole
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._base.statistics import e_value
-from verify_rates.checks._base.verdicts import RTOL_SDP, Check, Verdict, outcome
+from verify_rates.checks._base.verdicts import RTOL_SDP, Check, Verdict, failure, outcome
 from verify_rates.checks._by_runs.parabolas import LOOKS
 from verify_rates.checks._by_runs.runs import SIGNED, lowered, ratio_text
 from verify_rates.checks._by_runs.signs import never_negative
@@ -166,7 +166,7 @@ def check_small(claim: Claim, where: Point, *, seed: int = 0, trials: int = 1) -
     if measured.drew:
         check = _as_sample(replace(check, seeds=[seed, len(best)], samples=best.tolist()), case, values, is_signed)
     if outcome(check) is Verdict.REFUTED and not case.is_sure:
-        return replace(check, status=UNSURE, witness=None)
+        return replace(check, status=failure(UNSURE), witness=None)
     return check
 
 
@@ -178,9 +178,5 @@ def _as_sample(check: Check, case: Case, values: ndarray, is_signed: bool) -> Ch
     evidence = 0.0 if doubt else min(e_value(row, check.bound) for row in rows) / LOOKS
     seed, trials = check.seeds
     witness = check.witness | {"seed": seed, "trials": trials}
-    return replace(check, evidence_against=evidence, witness=witness, message=f"{trials} runs, {check.message}{doubt}")
-
-
-def is_doubted(check: Check) -> bool:
-    """Whether the sample of a small problem can refute no bound, for a reason that its message gives."""
-    return SIGNED in check.message or CONFINED in check.message
+    message = f"{trials} runs, {check.message}{doubt}"
+    return replace(check, evidence_against=evidence, cannot_refute=bool(doubt), witness=witness, message=message)
