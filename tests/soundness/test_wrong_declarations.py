@@ -140,9 +140,8 @@ def test_opposed_noises_are_not_independent():
 
 
 def test_a_compressor_that_draws_for_some_vectors_only_is_judged_by_its_mean():
-    @vr.compressor(Delta2=0.25, bits=lambda d: 32.0 * d)
-    def rounded_at_random(v, gen):
-        low = np.floor(v)
-        return low if np.array_equal(v, low) else low + (gen.random(len(v)) < v - low)
+    @vr.compressor(delta=0.1, bits=lambda d: 32.0 * d)
+    def rarely_sends_small_ones(v, gen):
+        return v if v @ v >= 1 else v * (gen.random() < 0.1)
 
-    assert vr.check_compressor(rounded_at_random(), 1, kernel=False) == []
+    assert vr.check_compressor(rarely_sends_small_ones(), 1, kernel=False) == []
