@@ -12,7 +12,7 @@ from pathlib import Path
 
 import numpy as np
 
-from verify_rates._support.textfiles import decoded
+from verify_rates._arguments.theorem_files import read_theorem
 from verify_rates._support.views import Printer
 from verify_rates.checks._attacks.default_points import on_faces
 from verify_rates.checks._attacks.faces.terms import testable_faces
@@ -27,11 +27,9 @@ from verify_rates.checks._processes import optional
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import Problem
-from verify_rates.proofs_check.checker import MAX_CHARS, read
 from verify_rates.solvers.method import Method, get_method
-from verify_rates.theory._lyapunov.state_theorem.answer import DAMAGED, RateFormula
+from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
 from verify_rates.theory._lyapunov.state_theorem.attack import ROOM, STEADY, Attack, Trial
-from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import leading_theorem
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
 from verify_rates.theory.claims import Claim, claims
 
@@ -188,10 +186,8 @@ def cases(
     >>> case.claim, case.values["N"] <= 2
     ('descent', True)
     """
-    if isinstance(claim, Path) or (isinstance(claim, str) and claim.lower().endswith(".json")):
-        claim = _theorem_in(claim)
-    if not isinstance(claim, str | Claim):
-        return _cases_of_theorem(claim.stated if isinstance(claim, RateFormula) else claim, method)
+    if not isinstance(claim, str | Claim) or (isinstance(claim, str) and claim.lower().endswith(".json")):
+        return _cases_of_theorem(read_theorem(claim), method)
     if method is not None:
         raise UsageError("a claim names its own method; method= is for a theorem from formula().")
     if isinstance(claim, str):
@@ -199,20 +195,7 @@ def cases(
     return _cases_of_claim(claim, _FarCorners(claim))
 
 
-def _theorem_in(path: str | Path) -> Theorem:
-    text = decoded(path, "certificate", MAX_CHARS)
-    try:
-        return leading_theorem(read(text))
-    except DAMAGED as why:
-        raise UsageError(
-            f"{path} is refused ({str(why).rstrip('.')}); import the step that it was proved for, "
-            "or write it again with rate --formula --certificate."
-        ) from None
-
-
-def _cases_of_theorem(theorem: Theorem | None, method: str | Method | None) -> st.SearchStrategy[Case]:
-    if not (isinstance(theorem, Theorem) and theorem.certificate):
-        raise UsageError("cases takes a claim, or a proved bound from formula(), but no conjecture or exact factor.")
+def _cases_of_theorem(theorem: Theorem, method: str | Method | None) -> st.SearchStrategy[Case]:
     method = theorem.method if method is None else get_method(method)
     if set(method.hyper._fields) != set(theorem.hyper):
         raise UsageError(f"{method.name} must have the hyper-parameters of the theorem: {', '.join(theorem.hyper)}.")

@@ -19,11 +19,11 @@ def test_sgd_names_the_method_that_tables_call_so_unless_a_user_has_taken_the_na
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("delta", ["delta=0.1", "--delta 0.1"])
-def test_delta_leads_to_the_compressor(delta):
+@pytest.mark.parametrize(("delta", "code", "said"), [("delta=0.1", 0, "topk(k=1)"), ("--delta 0.1", 2, "topk:10%")])
+def test_delta_leads_to_the_compressor(delta, code, said):
     result = CliRunner().invoke(main, f"simulate dd_ef_sgd gamma=0.1 tau=2 {delta} --steps 2".split())
-    assert result.exit_code == 2
-    assert "topk:10%" in result.output
+    assert result.exit_code == code
+    assert said in result.output
 
 
 @pytest.mark.slow

@@ -9,7 +9,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._specs import option, split_spec
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import REGISTRY, Method, get_method
 
 with later():
     from verify_rates.solvers.compressors import get_compressor
@@ -19,7 +19,12 @@ OF_THE_MESSAGES = ("compressor", "delta")  # they may stand in a method's bracke
 
 
 def has_values(method: object) -> bool:
-    return isinstance(method, str) and "(" in method
+    return (
+        isinstance(method, str)
+        and "(" in method
+        and method.partition("(")[0].strip().isidentifier()
+        and method not in REGISTRY
+    )
 
 
 def split_method(text: str) -> tuple[str, dict[str, str]]:

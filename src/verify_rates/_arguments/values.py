@@ -521,12 +521,14 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
         given["problem"] = "logistic" if "data" in options else "quadratic"
     if isinstance(given["problem"], (str, Mapping)) or options:
         given["problem"] = get_problem(given.get("problem"), **options)
+    if letters:  # in an experiment on this problem, L and mu go on meaning those of the class
+        vars(given["problem"])["_letters_of_class"] = letters
     if "delta" in given:
         read_delta(given, given["problem"].d)
     if not _texts(given.get("hyper")):
         return {}
     made: Any = given.get("problem")
-    known = made.constants._asdict() | {"n": made.n} | letters
+    known = made.constants._asdict() | {"n": made.n} | getattr(made, "_letters_of_class", {})
     _require_known(given, [name for name in PROBLEM if not _is_number(known[name])])
     steps = dict.fromkeys(("N", "T"), given.get("steps"))
     return (

@@ -13,8 +13,8 @@ from typing import TypeVar, cast
 import numpy as np
 
 from verify_rates._arguments.spellings import has_values, read_delta, read_target, sparsifier_at, unpack_method
-from verify_rates._pricing.run_seconds import NETWORK_OPTIONS
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, whole
 from verify_rates.problems import get_problem
 from verify_rates.problems._gradient_accumulation import accumulated, batches_of_full_pass, is_noisy, with_full_passes
@@ -23,6 +23,9 @@ from verify_rates.solvers._engine.preparation import Delays, Measures
 from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.oracle import Oracle
+
+with later():
+    from verify_rates._pricing import run_seconds
 
 FULL_PASS = "full"
 ARRIVALS = ("lasting", "first")
@@ -142,7 +145,8 @@ class Experiment(views._Experiment):
         ``lr=None`` leaves the learning rate open again, and with it a number of steps that the tool has chosen.
         """
         attributes = [one.name for one in dataclasses.fields(self) if one.init]
-        own: dict = {name: changes.pop(name) for name in attributes if name in changes}
+        named = changes.keys() - set(self._method.hyper._fields)  # a hyper-parameter may be called `every`
+        own: dict = {name: changes.pop(name) for name in attributes if name in named}
         if "method" in own:  # the values of one method mean nothing to another
             own.setdefault("hyper", {})
         if "problem" in own and (not isinstance(own["problem"], str) or re.search(r"\bn ?=", own["problem"])):
@@ -153,7 +157,7 @@ class Experiment(views._Experiment):
         changes = with_gamma(method, changes)
         hyper = {name: changes.pop(name) for name in list(changes) if name in method.hyper._fields}
         inner: dict = {"hyper": {**other.hyper, **hyper}}
-        if link := {name: changes.pop(name) for name in list(changes) if name in NETWORK_OPTIONS}:
+        if link := {name: changes.pop(name) for name in list(changes) if name in run_seconds.NETWORK_OPTIONS}:
             inner["network"] = {**(other.network or {}), **link}
         if "delta" in changes:
             inner["compressor"] = sparsifier_at(changes.pop("delta"), other.compressor, method, other._problem.d)
@@ -222,7 +226,8 @@ def _shortened(value: object) -> object:
 def _with_workers(problem: str | Oracle, workers: int | None) -> Oracle:
     """Make the problem.  One of ours that exists already is made again for another number of workers."""
     if workers is None or workers == getattr(problem, "n", None):
-        return get_problem(problem)
+        # To check an object would compute its constants, which a plain run may not need.
+        return problem if hasattr(problem, "grads") and not isinstance(problem, str) else get_problem(problem)
     if isinstance(problem, Family):
         return get_problem(**problem.describe() | {"n": workers})
     return get_problem(problem, n=workers)
@@ -233,6 +238,6 @@ def read_network(network: object) -> Frozen[object] | None:
         return None
     if not isinstance(network, Mapping):
         raise UsageError(f"network is a dict of latency, bandwidth, compute and size, not a {type(network).__name__}.")
-    for name in sorted(network.keys() - NETWORK_OPTIONS):
-        raise nearest(name, NETWORK_OPTIONS, "option of a network")
+    for name in sorted(network.keys() - run_seconds.NETWORK_OPTIONS):
+        raise nearest(name, run_seconds.NETWORK_OPTIONS, "option of a network")
     return Frozen({name: value for name, value in network.items() if value is not None})

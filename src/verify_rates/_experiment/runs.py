@@ -8,13 +8,17 @@ from dataclasses import replace
 from verify_rates import _runs
 from verify_rates._arguments.values import on_a_problem, read_hyper, reads
 from verify_rates._experiment.record import Experiment
-from verify_rates._pricing.run_seconds import RunClock, with_defaults
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.progress import doing
 from verify_rates.errors import UsageError
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import at
+
+with later():
+    from verify_rates._pricing.run_seconds import RunClock, with_defaults
 
 TRIAL_RATE = 1e-9  # the learning rate of a single step that only shows the settings and the initial error
 OF_THE_ENGINE = ("compressor", "topology", "sampled", "delays", "x0", "seed", "every", "until", "engine", "dtype")
@@ -108,3 +112,8 @@ def is_random(setup: Setup) -> bool:
         or any(setup.options.get(name) is not None for name in ("sampled", "delays"))
         or any(draws(word) or word in ("stale", "operate") for word in words)
     )
+
+
+def report_progress(share: float) -> None:
+    compiling = "compiling or loading machine code (it is kept for later runs)"
+    doing(f"{share:.0%} of the steps are done" if share else compiling, share)

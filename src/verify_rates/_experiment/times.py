@@ -8,20 +8,23 @@ from collections.abc import Mapping
 
 from verify_rates._arguments.spellings import read_target
 from verify_rates._experiment.runs import clock_of_runs, experiment_of
-from verify_rates._pricing.run_seconds import RunClock
+from verify_rates._pricing.number_formats import format_number, format_percent
 from verify_rates._runs import repeated
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.history import History, Setup, accurate_from
+from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._start_and_rounds import period_of
 from verify_rates.solvers.method import at
 
 with later():
+    from verify_rates._pricing.run_seconds import RunClock
     from verify_rates.theory._quadratic.prediction.curve import arrival
 
 USUAL_TARGET = 0.1
 # A simulated time is exact up to so many rounds.  A longer one is too long by at most the share COARSE.
 EXACT_ROUNDS, COARSE = 2000, 0.05
 DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
+ERRORS = {"distance": "squared distance", "function_gap": "function gap", "grad_norm": "squared gradient"}
 Times = dict[str, float | None]
 
 
@@ -88,3 +91,16 @@ def times_of_runs(history: History, target: object, network: Mapping[str, object
     steps = steps_to(history, measure, share_of(history, target) * first_error(history, measure))
     log_warnings(clock, history.steps[-1])
     return {"simulated_steps": steps, "simulated_seconds": clock.seconds_after(steps) if clock else None}
+
+
+def describe_goal(measure: str, share: float) -> str:
+    size = size_of(measure)
+    error = size.text.replace("@", "x") if size else ERRORS.get(measure, measure)
+    return f"To {format_percent(share)} of the initial {error}"
+
+
+def describe_time(steps: float, seconds: float | None, history: History) -> str:
+    if math.isinf(steps):
+        return f"over {history.steps[-1]:,} steps"
+    counted = f"{steps:,} {'step' if steps == 1 else 'steps'}"
+    return counted if seconds is None else f"{format_number(seconds)} s ({counted})"

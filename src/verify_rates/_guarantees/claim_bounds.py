@@ -15,22 +15,41 @@ from dataclasses import replace
 
 import numpy as np
 
+from verify_rates._arguments.userfile import loaded_modules
 from verify_rates._guarantees.assumptions import Unmet
 from verify_rates._runs import repeated
+from verify_rates._support.lazy_imports import later
 from verify_rates.checks._base.ignored_symbols import symbols_in
 from verify_rates.checks._base.letters import NotApplicable, bound_of_run, define
+from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._by_runs.membership import other_constant, other_letter
 from verify_rates.checks._by_runs.parabolas import needs_start
 from verify_rates.checks._by_runs.runs import constants_of
-from verify_rates.errors import Unsupported, UsageError
+from verify_rates.errors import Unsupported, UsageError, found
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay
-from verify_rates.theory.claims import Claim, _refuse_namesake
+from verify_rates.theory.claims import Claim, _refuse_namesake, claims
+
+with later():
+    from verify_rates._arguments.theorem_files import read_theorem
+    from verify_rates.checks._attacks.growth.comparison_claims import claim_of_theorem
 
 MEASURES = ("distance", "function_gap", "grad_norm")  # that a rate bounds
+TAKES = ("last", "mean", MEAN_OF_ROUNDS, "best")
 SAME_RTOL = 1e-9  # of a hyper-parameter that both the claim and the run give
 SAME_DIGITS = 12  # of a letter that is read from the step size, so that a step at the claim's limit meets it
+
+
+def read_claim(given: object) -> Claim | None:
+    """Read a claim, its id, one of our theorems, or the path of a theorem's certificate."""
+    if given is None or isinstance(given, Claim):
+        return given
+    if isinstance(given, str) and not given.lower().endswith(".json"):
+        catalogue = claims(*loaded_modules())
+        return catalogue[found(given, catalogue, "claim")]
+    theorem = read_theorem(given)
+    return claim_of_theorem(theorem, theorem.method)
 
 
 def require_comparable(claim: Claim, setup: Setup) -> None:
@@ -40,7 +59,7 @@ def require_comparable(claim: Claim, setup: Setup) -> None:
     _refuse_namesake(claim, setup.method)
     if claim.check or claim.not_checkable or not claim.bound or claim.relation == ">=":
         raise UsageError(f"the claim {claim.id} gives no upper bound on a run; choose one that does.")
-    if claim.measure not in MEASURES or claim.take not in ("last", "mean", "best") or claim.initial == "gap_to_last":
+    if claim.measure not in MEASURES or claim.take not in TAKES or claim.initial == "gap_to_last":
         measures = " or ".join(MEASURES)
         raise UsageError(
             f"the claim {claim.id} cannot be drawn; it must bound the last, the best or the mean {measures}."

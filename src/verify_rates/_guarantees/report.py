@@ -1,174 +1,215 @@
-"""The short answer of ``simulate --guarantee``: the verdict, the times to a target, a step's price, and the theorem."""
+"""The answer of ``guarantee`` as text, as a notebook's cell and as plain data."""
 
 from __future__ import annotations
 
-import logging
+import html
 import math
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass
-from functools import cached_property
+from collections.abc import Iterator, Mapping, Sequence
 
-from verify_rates._guarantees.curves import Guarantee
-from verify_rates._guarantees.verdict import describe_task, name_runs
-from verify_rates._pricing.number_formats import format_number, format_percent
-from verify_rates._pricing.run_seconds import RunClock
-from verify_rates._runs import repeated
-from verify_rates._support.screen import Table, in_columns, paragraphs
-from verify_rates.errors import UsageError
-from verify_rates.solvers._engine.history import accurate_from
-from verify_rates.theory._symbolic.vectors.hints import in_shell
+from verify_rates._experiment.plain_runs import data_of_runs
+from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.timing import Timing
+from verify_rates._guarantees.verdict import Verdict, name_runs
+from verify_rates._pricing.number_formats import format_number
+from verify_rates._support import views
+from verify_rates._support.plain_data import plain
+from verify_rates._support.screen import COLUMNS, Table, in_columns, paragraphs
+from verify_rates.solvers._engine.history import History
 
-# A simulated time is exact up to so many rounds.  A longer one is too long by at most the share COARSE.
-EXACT_ROUNDS, COARSE = 2000, 0.05
-ERRORS = {"distance": "squared distance", "function_gap": "function gap", "grad_norm": "squared gradient"}
-
-
-@dataclass(frozen=True)
-class CheckedRun:
-    """Runs with their bound.  The target is this ``share`` of the initial error."""
-
-    answer: Guarantee
-    clock: RunClock | None
-    share: float
-
-    @property
-    def measure(self) -> str:
-        return self.answer.measure or next(iter(self.answer.history.values))
-
-    @property
-    def target(self) -> float:
-        return self.share * float(self.answer.history.values[self.measure][:, 0].mean())
-
-    @cached_property
-    def steps(self) -> dict[str, float]:
-        """The steps from which the runs' mean and the bound stay at the target; inf if they do not."""
-        answer = self.answer
-        proved = math.inf
-        if answer.rate and self.target > 0:
-            proved = answer.rate.rounds_to(self.target, answer.start) * answer.rate.steps_per_round
-        return {"simulated": self._count_simulated_steps(), "proved": proved}
-
-    def _count_simulated_steps(self) -> float:
-        """Where the records lie too far apart, the first part of the runs is repeated with denser ones."""
-        answer, history = self.answer, self.answer.history
-        steps, runs = (answer.steps, answer.runs) if answer.measure else (history.steps, history.values[self.measure])
-        setup, period = history.setup, answer.rate.steps_per_round if answer.rate else 1
-        # A running mean has dense records at the start, and a user's own measure is not known by its name.
-        can_repeat = setup and self.measure in setup.standard and not answer.running_mean
-        while (record := accurate_from(runs.mean(axis=0), self.target)) < len(steps):
-            reached = int(steps[record])
-            allowed = period if reached <= EXACT_ROUNDS * period else COARSE * reached
-            if not (setup and can_repeat and record) or reached - steps[record - 1] <= allowed:
-                return reached
-            every = period * math.ceil(reached / period / EXACT_ROUNDS)
-            denser = repeated(setup, steps=reached, measure=self.measure, every=every)
-            steps, runs = denser.steps, denser.values[self.measure]
-        return math.inf
-
-    def seconds(self, kind: str) -> float | None:
-        if self.clock is None or (kind == "proved" and self.clock.is_asynchronous):
-            return None
-        return self.clock.seconds_after(self.steps[kind])
-
-    @property
-    def goal(self) -> str:
-        error = ERRORS.get(self.measure, self.measure)
-        mean = ", in the mean over the steps" if self.answer.running_mean else ""
-        return f"To {format_percent(self.share)} of the initial {error}{mean}"
-
-    def time(self, kind: str) -> str:
-        """Write the "simulated" or the "proved" time."""
-        steps = self.steps[kind]
-        if math.isinf(steps):
-            return f"over {self.answer.history.steps[-1]:,} steps" if kind == "simulated" else "no time"
-        counted = f"{steps:,} {'step' if steps == 1 else 'steps'}"
-        seconds = self.seconds(kind)
-        return counted if seconds is None else f"{format_number(seconds)} s ({counted})"
-
-    @property
-    def times(self) -> str:
-        return f"{self.goal}: {self.time('simulated')} simulated, {self.time('proved')} proved."
-
-    @property
-    def longest(self) -> float:
-        """The most steps that are timed."""
-        return max(self.answer.history.steps[-1], *filter(math.isfinite, [0, *self.steps.values()]))
-
-    def to_dict(self) -> dict[str, object]:
-        data = {"verdict": self.answer._verdict.sentence, "target": self.target, "steps_to_target": self.steps}
-        if self.clock:
-            data["seconds_to_target"] = {kind: self.seconds(kind) for kind in self.steps}
-        return data
+HINT = "; the problem's option"  # opens the part of a fact that is advice
+PARTS = "compute + latency + bandwidth"
+MODEL = "The prediction comes from a quadratic model at the minimiser, and is no bound."
+ROUGH = "Warning: the model only approximates this biased compressor, so runs may be much slower than predicted."
+NO_RANKING = "The learning rates are not tuned by runs, so this is no ranking; `compare` gives one."
 
 
-def times_to_target(answer: Guarantee, target: float, network: Mapping[str, object] | None) -> dict[str, float | None]:
-    """Do the work of ``Guarantee.time_to``."""
-    if not (isinstance(target, float) and 0 < target < 1):
-        raise UsageError(f"the target is a fraction of the first error, between 0 and 1, not {target!r}.")
-    if not isinstance(network, Mapping | None):
-        raise UsageError(f"network is a dict of latency, bandwidth, compute and size, not a {type(network).__name__}.")
-    setup = answer.history.setup
-    run = CheckedRun(answer, RunClock(setup, network) if setup and network is not None else None, target)
-    times: dict[str, float | None] = {f"{kind}_steps": steps for kind, steps in run.steps.items()}
-    for sentence in run.clock.describe_network(run.longest) if run.clock else ():
-        if sentence.startswith("Warning"):
-            logging.getLogger("verify_rates").warning("%s", sentence)
-    return times | {f"{kind}_seconds": run.seconds(kind) for kind in run.steps}
+def describe_task(histories: Sequence[History]) -> str:
+    """Name what these runs share, defaults included."""
+    first, *others = (history.settings for history in histories)
+    values = [
+        f"{name} = {value:.4g}"
+        for name, value in first["hyper"].items()
+        if not isinstance(value, list) and all(other["hyper"].get(name) == value for other in others)
+    ]
+    values += [first[part] for part in ("compressor", "topology") if all(one[part] == first[part] for one in others)]
+    names = " and ".join(dict.fromkeys(one["method"] for one in (first, *others)))
+    method = ", ".join(filter(None, [names, *values]))
+    problems = dict.fromkeys(map(_describe_problem, (first, *others)))
+    of_mean = " The error is that of the workers' mean model." if first["topology"] else ""
+    return "\n".join([f"Method: {method}.{of_mean}", *problems])
 
 
-def opening(run: CheckedRun) -> list[str]:
-    """Return the lines that answer the question."""
-    lines = [run.answer._verdict.sentence, run.times]
-    if run.clock:
-        lines += [run.clock.describe_step(), *run.clock.describe_network(run.longest)]
-    return lines
+def _describe_problem(settings: dict) -> str:
+    facts = settings.get("problem_facts", {})
+    about = [
+        f"{name}: {facts[name].partition(HINT)[0]}" for name in ("data", "regulariser", "gradients") if name in facts
+    ]
+    problem = "; ".join([f"{settings['problem']} with n = {settings['n']} and d = {settings['d']}", *about])
+    return f"Problem: {problem}."
 
 
-def describe_run(run: CheckedRun, choices: list[str]) -> str:
-    """Return the answer for one setting.  ``choices`` says what was chosen for the user."""
-    answer = run.answer
-    before = in_columns(in_shell("\n".join([*opening(run), describe_task([answer.history]), *choices])))
-    facts = [f"{name}: {text}" for name, text in answer.facts()]
-    if answer.rate is None:
-        reason = f"why: {answer.why}"
-        return paragraphs([before], [*facts, reason, *answer.notes, answer.history.summary])
-    after = in_columns(in_shell("\n".join([*facts, *answer.notes])))
-    return paragraphs([before], [answer.rate._short(), after])
+def opening(answer: Guarantee) -> list[str]:
+    """Return the lines that answer the question, and say what was run."""
+    own, leading = Timing(answer), Timing(answer._leading)
+    lines = [answer._finding.headline, f"{leading.goal()}: {leading.in_words}."]
+    if answer._leading is not answer:
+        lines.append(_last_iterate(own, leading))
+    lines += _on_prediction(own)
+    if own.clock:
+        lines += [own.clock.describe_step(), *own.clock.describe_network(max(own.longest, leading.longest))]
+    return [*lines, describe_task([answer.history]), *filter(None, [answer._choices])]
 
 
-def describe_runs(runs: Mapping[str, CheckedRun], choices: list[str], varied: Collection[str]) -> str:
-    """Return the answer for several settings, by their names.  Their theorems are left to the details."""
-    under = sum(run.answer._verdict.is_under for run in runs.values())
-    count = "each of" if under == len(runs) else f"{under} of"
-    subject = name_runs(*(run.answer.history.values[run.measure] for run in runs.values()))
-    lines = [f"In {count} {len(runs)} settings, {subject} stays under a proved bound."]
-    for goal in dict.fromkeys(run.goal for run in runs.values()):
-        lines += [f"{goal}:", str(_table({name: run for name, run in runs.items() if run.goal == goal}))]
-
-    remarks = [describe_task([run.answer.history for run in runs.values()]), *choices]
-    for name, run in runs.items():
-        verdict = run.answer._verdict
-        own = [*([] if verdict.is_under else [run.answer.why or verdict.sentence]), *run.answer.notes]
-        remarks += [f"{name}: {remark}" for remark in own]
-    on_network = {
-        name: list(run.clock.describe_network(run.longest, varied)) for name, run in runs.items() if run.clock
-    }
-    for name, sentences in on_network.items():
-        remarks += [
-            one if all(one in other for other in on_network.values()) else f"{name}: {one}" for one in sentences
-        ]
-    remarks.append("The learning rates are not tuned by runs, so this is no ranking; `compare` gives one.")
-    return paragraphs(lines, dict.fromkeys(remarks))
+def _last_iterate(own: Timing, mean: Timing) -> str:
+    return f"{'The last iterate' if own.measure == mean.measure else own.goal()}: {own.in_words}."
 
 
-def _table(runs: Mapping[str, CheckedRun]) -> Table:
-    header = ["  setting", "simulated", "proved"]
-    if any(run.clock for run in runs.values()):
-        header.append("step = compute + latency + bandwidth")
-    rows = []
-    for name, run in runs.items():
-        rows.append([f"  {name}", run.time("simulated"), run.time("proved")])
-        if run.clock:
-            parts = run.clock.parts.values()
-            rows[-1].append(f"{format_number(sum(parts))} s = {' + '.join(map(format_number, parts))}")
-    return Table(header, rows)
+def _on_prediction(timing: Timing) -> Iterator[str]:
+    if prediction := timing.prediction:
+        yield MODEL
+        if not math.isnan(prediction.largest_rate):
+            yield f"It predicts that learning rates up to about {prediction.largest_rate:g} reach the target."
+        if prediction.has_rough_compressor:
+            yield ROUGH
+
+
+def _facts(answer: Guarantee) -> list[str]:
+    return [f"{name}: {text}" for name, text in answer.facts()]
+
+
+def _notes(answer: Guarantee) -> list[str]:
+    return list(dict.fromkeys([*answer._leading.notes, *answer.notes]))
+
+
+def describe_run(answer: Guarantee) -> str:
+    """Return the short answer for one setting, with the more useful of its theorems."""
+    leading = answer._leading
+    if leading.rate is None:
+        why = [] if answer.why in answer._finding.headline else [f"why: {answer.why}"]
+        return paragraphs(opening(answer), [*_facts(answer), *why, *answer.notes, answer.history.summary])
+    return paragraphs(opening(answer), [leading.rate._short(), *_facts(leading), *_notes(answer)])
+
+
+def describe_theorems(answer: Guarantee) -> str:
+    """Return all its theorems in full, the more useful one first."""
+    texts = []
+    for one in sorted(filter(None, [answer, answer.averaged]), key=lambda one: one is not answer._leading):
+        notes = [f"  {note}" for note in one.notes]
+        if one.rate:
+            texts.append([str(one.rate), *notes, *_facts(one)])
+        else:
+            subject = "the last iterate" if one.averaged else "this run"
+            texts.append([*_facts(one), f"no guarantee for {subject}", f"  {one.why}", *notes])
+    return paragraphs(*texts)
+
+
+def describe_in_full(answer: Guarantee) -> str:
+    return paragraphs(opening(answer), [describe_theorems(answer)])
+
+
+def cell_of_run(answer: Guarantee) -> str:
+    return views.preformatted(in_columns(describe_run(answer)))
+
+
+def _headline(answers: Guarantees) -> str:
+    total = len(answers) + len(answers._unfinished)
+    for name, answer in answers.items():
+        if answer.verdict is Verdict.CONTRADICTED:
+            return f"Contradicted for {name}:{answer._finding.headline.removeprefix('Contradicted:')}"
+    passed = sum(answer.verdict is Verdict.PASSED for answer in answers.values())
+    subject = name_runs(*(next(iter(answer.history.values.values())) for answer in answers.values()))
+    if passed == total:
+        return f"Passed: in each of {total} settings, {subject} agrees with a proved bound."
+    return f"Inconclusive: {passed} of {total} settings pass the test against a proved bound."
+
+
+def _tables(answers: Guarantees) -> dict[str, Table]:
+    """Return a table for each quantity that is timed.  Mostly there is one."""
+    timings = {name: Timing(shown) for name, shown in answers._shown.items()}
+    is_weighted = any(shown._is_weighted for shown in answers._shown.values())
+    groups: dict[str, dict[str, Timing]] = {}
+    for name, timing in timings.items():
+        groups.setdefault(f"{timing.goal(is_weighted=is_weighted)}:", {})[name] = timing
+    return {goal: _table(group) for goal, group in groups.items()}
+
+
+def _table(timings: Mapping[str, Timing]) -> Table:
+    kinds = [
+        kind for kind in ("simulated", "predicted", "proved") if any(kind in one.steps for one in timings.values())
+    ]
+    rows = [
+        [f"  {name}", *(one.time(kind) if kind in one.steps else "" for kind in kinds)] for name, one in timings.items()
+    ]
+    table = Table(["  setting", *kinds], rows)
+    prices = [timing.clock.parts.values() for timing in timings.values() if timing.clock]
+    if len(prices) < len(rows):
+        return table
+    totals = [f"{format_number(sum(parts))} s" for parts in prices]
+    sums = [f"{total} = {' + '.join(map(format_number, parts))}" for total, parts in zip(totals, prices, strict=True)]
+    # The price of a step is shown as fully as the screen allows.
+    for title, cells in ((f"step = {PARTS}", sums), (PARTS, sums), ("step", totals)):
+        wider = Table([*table.header, title], [[*row, cell] for row, cell in zip(rows, cells, strict=True)])
+        if max(map(len, str(wider).splitlines())) <= COLUMNS:
+            return wider
+    return table
+
+
+def _remarks(answers: Guarantees) -> list[str]:
+    """Return the sentences under the table.  One that holds for all settings is said once."""
+    of_runs: dict[str, list[str]] = {}
+    of_networks: dict[str, list[str]] = {}
+    for name, answer in answers.items():
+        setting, shown, own = answers._settings[name], answers._shown[name], Timing(answer)
+        if own.clock:
+            of_networks[name] = list(own.clock.describe_network(Timing(shown).longest, setting.labels))
+        own.clock = None  # the steps are the same on every network
+        sentences = [_last_iterate(own, Timing(shown))] if shown.running_mean and not answer.running_mean else []
+        if answer.verdict is not Verdict.PASSED or answer._finding.has_crossed:
+            sentences.append(answer._finding.sentence if answer._leading.ok else answer.why)
+        of_runs[setting.name_of_runs] = [*sentences, *_on_prediction(own), *_notes(answer)]
+
+    remarks = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
+    remarks += [describe_task([one.history for one in answers.values()]), *(one._choices for one in answers.values())]
+    for group in (of_runs, of_networks):
+        common = [one for one in next(iter(group.values()), []) if all(one in other for other in group.values())]
+        remarks += [f"{name}: {one}" for name, sentences in group.items() for one in sentences if one not in common]
+        remarks += [f"{one[0].upper()}{one[1:].removesuffix('.')}." for one in common]
+    return list(dict.fromkeys(filter(None, [*remarks, NO_RANKING if len(of_runs) > 1 else ""])))
+
+
+def describe_settings(answers: Guarantees) -> str:
+    """Return the answer for several settings.  Their theorems are left to the details."""
+    tables = [f"{goal}\n{table}" for goal, table in _tables(answers).items()]
+    return paragraphs([in_columns(_headline(answers)), *tables], map(in_columns, _remarks(answers)))
+
+
+def cell_of_settings(answers: Guarantees) -> str:
+    tables = "".join(f"<p>{html.escape(goal)}</p>{table.html()}" for goal, table in _tables(answers).items())
+    remarks = "<br>".join(map(html.escape, _remarks(answers)))
+    return f"<p><b>{html.escape(_headline(answers))}</b></p>{tables}<p>{remarks}</p>"
+
+
+def _data_of_bound(answer: Guarantee) -> dict[str, object]:
+    timing = Timing(answer)
+    # Here "verdict" was released as the sentence.  The value stands one level higher.
+    data = answer.to_dict() | {"verdict": answer._finding.sentence, "target": timing.target}
+    data["steps_to_target"] = timing.steps
+    if timing.clock:
+        data["seconds_to_target"] = {kind: timing.seconds(kind) for kind in timing.steps}
+    if timing.prediction:
+        data["predicted_largest_rate"] = timing.prediction.largest_rate
+    return data | ({"averaged": _data_of_bound(answer.averaged)} if answer.averaged else {})
+
+
+def data_of_settings(answers: Guarantees) -> dict:
+    """Return all settings as plain data.  A single one without a name stands alone."""
+    runs = {}
+    for name, answer in answers.items():
+        timing = Timing(answer)
+        data = data_of_runs(answer._given or answer.history, timing.clock, Timing(answer._leading).longest)
+        data["warnings"] += [ROUGH] if timing.prediction and timing.prediction.has_rough_compressor else []
+        bounds = {"chosen": answer._choices, "guarantee": _data_of_bound(answer)}
+        runs[name] = {"verdict": str(answer.verdict), **data, **bounds}
+    warnings = list(dict.fromkeys(warning for data in runs.values() for warning in data["warnings"]))
+    whole = {"verdict": str(answers.verdict), "runs": runs, "unfinished": answers._unfinished, "warnings": warnings}
+    return plain(runs.get("") or whole)

@@ -17,11 +17,11 @@ from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import NamedTuple, cast
 
+from verify_rates._experiment.runs import TRIAL_RATE
 from verify_rates._guarantees.assumptions import ClassOfRun, Refuted, Unmet
 from verify_rates._guarantees.noise_choice import LOW_FLOOR
 from verify_rates._guarantees.rand_k import with_unbiased_class
 from verify_rates._guarantees.run_rate import (
-    TRIAL_RATE,
     Form,
     class_of_run,
     forms_to_bound,

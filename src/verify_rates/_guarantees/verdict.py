@@ -1,27 +1,75 @@
-"""Which runs were made, and whether their mean stays under a bound on their expectation.
+"""Decide whether runs stay under a bound on their expectation: passed, contradicted or inconclusive.
 
-A mean may cross a sharp bound by chance.  By Markov's inequality, it exceeds c times the bound at one of K steps with a
-probability of at most K/c, however heavy the tails are.  So random runs contradict a bound only by a huge factor, while
-a run without draws does so by any excess beyond rounding.
+A run without draws contradicts the bound by any excess beyond rounding.  The mean of random runs may cross a sharp
+bound by chance.  So these runs only choose one step, and fresh seeds test it with the e-value of ``check``.  That holds
+for any tails, and it is a supermartingale, so we may stop at any look.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import enum
+from collections.abc import Iterable
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
 
+from verify_rates._experiment.runs import is_random, setup_of
+from verify_rates._experiment.times import first_error
+from verify_rates._guarantees.bounded_errors import (
+    is_interpolated,
+    is_mean,
+    rounding_allowance,
+    running_means,
+    stride_of_mean,
+)
+from verify_rates._guarantees.run_budget import affordable_steps
+from verify_rates._runs import repeated
+from verify_rates._support.lists import counted
+from verify_rates._support.progress import doing
+from verify_rates.checks._base.statistics import e_value
 from verify_rates.solvers._engine.history import History
+from verify_rates.theory._lyapunov.rate_result import Rate
 
-HINT = "; the problem's option"  # opens the part of a fact that is advice
-LEVEL = 1e-6  # the probability with which random runs may contradict a true bound
+LEVEL = 1e-6 / 2  # the probability of a false contradiction; a setting has at most two bounds, which share 1e-6
+FIRST_SEEDS, ENOUGH_SEEDS, MOST_SEEDS = 8, 64, 512  # fresh ones; after the second number, a mean under the bound passes
+CHANCE = 100  # a mean at a larger multiple of its bound never passes, since fresh seeds may miss a rare divergence
 
 
-class Verdict(NamedTuple):
+class Verdict(enum.StrEnum):
+    """What runs say about their bound."""
+
+    PASSED = "passed"
+    CONTRADICTED = "contradicted"
+    INCONCLUSIVE = "inconclusive"
+
+    def __repr__(self) -> str:
+        return repr(self.value)
+
+
+class Finding(NamedTuple):
+    """A verdict with its reason.  ``has_crossed`` if the runs were above the bound, and fresh seeds had to decide."""
+
+    verdict: Verdict
     sentence: str
-    is_under: bool = False
-    is_contradicted: bool = False
+    has_crossed: bool = False
+
+    @property
+    def headline(self) -> str:
+        return f"{self.verdict.capitalize()}: {self.sentence[0].lower()}{self.sentence[1:]}"
+
+
+NO_BOUND = Finding(Verdict.INCONCLUSIVE, "No bound was found for these settings.")
+
+
+def decisive(findings: Iterable[Finding]) -> Finding:
+    """Choose among the findings on the same runs: a contradiction, a suspicion, a pass, or else the first."""
+
+    def rank(finding: Finding) -> tuple[bool, bool, bool]:
+        has_passed = finding.verdict is Verdict.PASSED
+        return finding.verdict is Verdict.CONTRADICTED, finding.has_crossed and not has_passed, has_passed
+
+    return max(findings, key=rank)
 
 
 def name_runs(*settings: np.ndarray) -> str:
@@ -30,40 +78,112 @@ def name_runs(*settings: np.ndarray) -> str:
     return f"the mean of {seeds} runs" if seeds > 1 else "the run"
 
 
-def describe_task(histories: Sequence[History]) -> str:
-    """Name what these runs share, defaults included."""
-    first, *others = (history.settings for history in histories)
-    values = [
-        f"{name} = {value:.4g}"
-        for name, value in first["hyper"].items()
-        if not isinstance(value, list) and all(other["hyper"][name] == value for other in others)
-    ]
-    values += [first[part] for part in ("compressor", "topology") if all(one[part] == first[part] for one in others)]
-    method = ", ".join(filter(None, [first["method"], *values]))
-    facts = first.get("problem_facts", {})
-    about = [
-        f"{name}: {facts[name].partition(HINT)[0]}" for name in ("data", "regulariser", "gradients") if name in facts
-    ]
-    problem = "; ".join([f"{first['problem']} with n = {first['n']} and d = {first['d']}", *about])
-    of_mean = " The error is that of the workers' mean model." if first["topology"] else ""
-    return f"Method: {method}.{of_mean}\nProblem: {problem}."
+@dataclass(frozen=True)
+class BoundOnRuns:
+    """A ``bound`` (K,) at these ``steps``, on the measure or on the mean of it that ``rate`` is about.
+
+    ``name`` and ``source`` are what a sentence calls the bound and its origin.
+    """
+
+    history: History
+    measure: str
+    rate: Rate | None
+    steps: np.ndarray
+    bound: np.ndarray
+    name: str = "the proved bound"
+    source: str = "the proof"
+
+    def judge(self, runs: np.ndarray) -> Finding:
+        """Hold the runs (seeds, K) against the bound."""
+        subject, draws = name_runs(runs).capitalize(), is_random(setup_of(self.history).as_it_ran())
+        if self.history.settings.get("dtype", "float64") != "float64" and self._ratios(runs).max() > 1:
+            runs = self._run_again(self.history.settings["trials"], self.steps)
+            subject = f"Repeated in float64, {name_runs(runs)}"
+        elif is_interpolated(self.history, self.rate) and not draws and self._ratios(runs).max() > 1:
+            runs = self._run_again([0], self.steps)  # only the exact mean may accuse
+        ratios = self._ratios(runs)
+        if ratios.max() <= 1:
+            return self._too_loose() or Finding(Verdict.PASSED, f"{subject} stays under {self.name}.")
+
+        # An early step has more fresh seeds for the same work, and the evidence is about seeds times log(ratio).
+        evidence = np.log(np.maximum(ratios, 1)) * (self._affordable_seeds() if draws else 1)
+        record = int(evidence.argmax())
+        found = f"{subject} is {_multiple(ratios[record])} {self.name} at step {self.steps[record]}"
+        blame = f"So a declared constant or {self.source} is wrong."
+        if not draws or self.steps[record] == 0:
+            return Finding(Verdict.CONTRADICTED, f"{found}. {blame}")
+
+        fresh = self._fresh_ratios(record)
+        against, others = e_value(fresh.tolist(), 1), counted(len(fresh), "fresh seed")
+        if against >= 1 / LEVEL:
+            return Finding(Verdict.CONTRADICTED, f"{found}, and {others} confirm an excess. {blame}")
+        if against <= 1 and ratios.max() < CHANCE and len(fresh) >= FIRST_SEEDS:  # bets against the bound win nothing
+            cleared = Finding(Verdict.PASSED, f"{found}, but {others} agree with that bound.", has_crossed=True)
+            return self._too_loose() or cleared
+        undecided = f"{found}. The mean of {others} is {fresh.mean():.3g} times that bound, which does not decide it."
+        return Finding(Verdict.INCONCLUSIVE, undecided, has_crossed=True)
+
+    def _too_loose(self) -> Finding | None:
+        """A bound that a method meets without moving has tested nothing."""
+        lowest, first = int(self.bound.argmin()), first_error(self.history, self.measure)
+        if np.isfinite(self.bound[lowest]) and self._allowed(lowest) < first:
+            return None
+        subject = self.name[0].upper() + self.name[1:]
+        if self.bound[lowest] < first or first <= 0:
+            return Finding(Verdict.INCONCLUSIVE, f"{subject} cannot be tested, since rounding hides the initial error.")
+        numbers = f"{self.bound[lowest]:.3g}, against an initial error of {first:.3g}"
+        return Finding(Verdict.INCONCLUSIVE, f"{subject} is too loose to test: {numbers}.")
+
+    def _allowed(self, record: int) -> float:
+        factor = self.rate.factor ** (1 / self.rate.steps_per_round) if self.rate else 1.0
+        bound = float(self.bound[record])
+        rounding = rounding_allowance(self.history, self.measure, bound, int(self.steps[record]), factor)
+        return max(bound + rounding, float(np.finfo(float).tiny))
+
+    @np.errstate(over="ignore")
+    def _ratios(self, runs: np.ndarray) -> np.ndarray:
+        """Return the mean over what the bound and rounding allow; 0 where it is under the bound itself."""
+        mean, ratios = _as_errors(runs).mean(axis=0), np.zeros(len(self.steps))
+        for record in np.flatnonzero(mean > self.bound):
+            ratios[record] = mean[record] / self._allowed(int(record))
+        return ratios
+
+    def _affordable_seeds(self) -> np.ndarray:
+        """Return the fresh seeds for each step.  They may always cost as much as the given runs."""
+        given = len(self.history.bits) * int(self.history.steps[-1])
+        work = max(given, affordable_steps(self.history, every_step=is_mean(self.rate)))
+        return np.minimum(work // np.maximum(self.steps, 1), MOST_SEEDS)
+
+    @np.errstate(over="ignore")
+    def _fresh_ratios(self, record: int) -> np.ndarray:
+        """Double the fresh seeds at one step, until they decide or their work runs out."""
+        most, unused = int(self._affordable_seeds()[record]), max(self.history.settings["trials"]) + 1
+        fresh = np.zeros(0)
+        while len(fresh) < most and e_value(fresh.tolist(), 1) < 1 / LEVEL:
+            if len(fresh) >= ENOUGH_SEEDS and fresh.mean() <= 1:
+                break
+            total = min(most, max(FIRST_SEEDS, 2 * len(fresh)))
+            doing(f"testing step {self.steps[record]} on {total} fresh seeds")
+            runs = self._run_again(range(unused + len(fresh), unused + total), self.steps[record : record + 1])
+            fresh = np.append(fresh, _as_errors(runs) / self._allowed(record))
+        return fresh
+
+    def _run_again(self, trials: Iterable[int], steps: np.ndarray) -> np.ndarray:
+        """Return the bounded quantity of these trials at these steps, in float64."""
+        mean = self.rate if is_mean(self.rate) else None
+        every = stride_of_mean(mean) if mean else int(np.gcd.reduce(steps))
+        setup, changed = setup_of(self.history).as_it_ran(), {"seeds": list(trials), "dtype": "float64"}
+        again = repeated(setup, steps=int(steps[-1]), measure=self.measure, every=every, **changed)
+        values = again.values[self.measure]
+        return running_means(values, again.steps, steps, mean) if mean else values[:, steps // every]
 
 
-def judge(steps: np.ndarray, runs: np.ndarray, bound: np.ndarray, rounding: np.ndarray, *, is_random: bool) -> Verdict:
-    """Compare the runs (seeds, K) with the bound (K,).  ``rounding`` (K,) is the error of a value near the bound."""
-    is_tested = np.isfinite(bound)
-    if not is_tested[steps > 0].any():
-        return Verdict("The proved bound cannot be checked, since it is below the rounding errors of a run.")
-    subject = name_runs(runs).capitalize()
-    mean = np.where(np.isnan(runs), np.inf, runs).mean(axis=0)  # a diverged run has no value
-    ratios = mean[is_tested] / np.maximum(bound + rounding, np.finfo(float).tiny)[is_tested]
-    worst = ratios.max()
-    if worst <= 1:
-        caveat = ", but in these steps that stays above the initial error" if bound.min() > mean[0] else ""
-        return Verdict(f"{subject} stays under the proved bound{caveat}.", is_under=True)
+def _as_errors(values: np.ndarray) -> np.ndarray:
+    """A diverged run has no value, and rounding can make a gap negative."""
+    return np.where(np.isnan(values), np.inf, np.maximum(values, 0))
 
-    excess = f"{100 * (worst - 1):.2g} % above" if worst < 1.5 else f"{worst:.3g} times"
-    found = f"{subject} is {excess} the proved bound at step {steps[is_tested][ratios.argmax()]}."
-    if is_random and worst < len(ratios) / LEVEL:
-        return Verdict(f"{found} The bound is on the expectation, so this may be chance; try more seeds.")
-    return Verdict(f"{found} So a declared constant or the proof is wrong.", is_contradicted=True)
+
+def _multiple(ratio: float) -> str:
+    if np.isinf(ratio):
+        return "infinitely far above"
+    return f"{100 * (ratio - 1):.2g} % above" if ratio < 1.5 else f"{ratio:.3g} times"

@@ -23,6 +23,7 @@ from verify_rates.solvers._engine.history import History
 _ATTRIBUTE = "_drawn_run"
 SAME_CURVE = 0.03  # the relative distance within which one line hides another
 WIDER = 1.5  # points by which a hidden line is widened
+PALETTE = [figures.BLUE, figures.ORANGE, figures.TEAL, figures.MAGENTA, figures.CYAN, figures.BLACK]
 HIDDEN = "_hidden"  # a legend leaves out a label that begins with an underscore
 # The style of each curve that is known about a run.  Its entry in the legend is shared by all runs.
 STYLES = {"proved bound": "--", "exact expectation": ":"}
@@ -130,10 +131,9 @@ def _names_of(runs: Sequence[DrawnRun]) -> list[str]:
 def name_by_differences(axes: Axes) -> None:
     """Reduce all runs on the axes, and write their legend."""
     runs = runs_on(axes)
-    palette = [figures.BLUE, figures.ORANGE, figures.TEAL, figures.MAGENTA, figures.CYAN, figures.BLACK]
     used: list[str] = []
     for run, name in zip(runs, _names_of(runs), strict=True):
-        run.reduce(name, min(palette, key=lambda colour: used.count(to_hex(colour))))
+        run.reduce(name, min(PALETTE, key=lambda colour: used.count(to_hex(colour))))
         used.append(_colour_of(run.curve))
     if len({run.settings["quantity"] for run in runs}) > 1:
         axes.set_ylabel("value of each measure")

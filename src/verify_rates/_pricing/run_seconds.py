@@ -6,13 +6,15 @@ A run may stand for that of a larger model.  Its messages then keep the same sha
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 from functools import cached_property
-from typing import Any
+from pathlib import Path
+from typing import Any, cast
 
 import numpy as np
 
-from verify_rates._pricing.axes import BANDWIDTH, LATENCY, Link
+from verify_rates._pricing.axes import BANDWIDTH, LATENCY, READERS, Link
 from verify_rates._pricing.bandwidth_trace import STARTS, read_recording, require_fixed_speeds
 from verify_rates._pricing.costs import describe_exchange
 from verify_rates._pricing.messages import Messages
@@ -22,6 +24,7 @@ from verify_rates._pricing.speeds import Speeds, read_speeds
 from verify_rates._pricing.trace_costs import TraceCosts
 from verify_rates._pricing.workload import DEFAULT_COMPUTE, batches_of_gradient, default_size
 from verify_rates._support.lists import counted
+from verify_rates._support.plain_data import plain
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._step_inspection import every_word
@@ -64,6 +67,12 @@ class RunClock:
         self._setup = setup
         self._method = setup.as_it_ran().method
         self._hyper = {name: SOME_STEP if name == "gamma" else value for name, value in setup.hyper.items()}
+        self._typed = dict(network)
+        compressor = None if network.keys() & {"compressor", "bytes_share"} else setup.compressor
+        if compressor and not isinstance(compressor, TwoWay) and compressor.bits(setup.problem.d) is None:
+            raise UsageError(
+                f"the messages of {compressor.name} vary in length; leave the network out, or use compare."
+            )
         asked: dict = dict(network)
         latency, bandwidth = asked.get("latency"), asked.get("bandwidth")
         self._recording = read_recording(asked.pop("trace", None), asked.pop("gaps", None), latency, bandwidth)
@@ -106,6 +115,10 @@ class RunClock:
         settings = at(self._method.hypers(**self._hyper), 0)._asdict()
         del settings["gamma"]
         return TraceCosts(self._method, self._network, lambda _: settings, 1, self._recording)
+
+    def to_dict(self) -> dict[str, object]:
+        """Return the network as it was given, and the batches of a gradient if they are several."""
+        return plain(self._typed | ({"accumulate": self._setup.batches} if self._setup.batches > 1 else {}))
 
     def time_line_arguments(self) -> dict[str, object]:
         """Return the arguments with which ``timeline`` gives this clock's pace."""
@@ -279,3 +292,24 @@ def _arguments(setup: Setup, network: Mapping[str, Any]) -> dict[str, Any]:
     messages = Messages.of(compressor, d)
     (share,) = messages.nearest_deltas(d, wanted=[]) if messages.is_sparse else (1.0,)
     return given | {"compressor": messages.for_time_line(entries, share) or "identity"}
+
+
+def link_in_words(networks: Sequence[object]) -> str:
+    """Name the latency, the bandwidth and the compute time as far as these networks share them, for a figure."""
+    if not all(isinstance(network, Mapping) for network in networks):
+        return ""
+    parts = []
+    for name, default in (
+        ("latency", LATENCY),
+        ("bandwidth", BANDWIDTH),
+        ("compute", DEFAULT_COMPUTE),
+        ("trace", None),
+    ):
+        first, *others = (one.get(name, None if "trace" in one else default) for one in cast(list[dict], networks))
+        if isinstance(first, str | int | float) and all(repr(other) == repr(first) for other in others):
+            unit = "bandwidth" if name == "bandwidth" else "latency"
+            text = Path(str(first)).name if name == "trace" else str(first)
+            with suppress(UsageError):  # a distribution or a file keeps its name
+                text = format_quantity(unit, READERS[unit](first, name))
+            parts.append(f"{name} {text}")
+    return ", ".join(parts)

@@ -11,11 +11,13 @@ from typing import Any
 
 import click
 
+from verify_rates._arguments.values import split
 from verify_rates._support.lazy_imports import later
 from verify_rates.cli._common.options import COUNT
 from verify_rates.cli._common.output import say
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import option
+from verify_rates.solvers._value_lists import split_list
 
 with later():
     from verify_rates.theory._measurements.link_fit import fit
@@ -111,6 +113,20 @@ def note(sentence: str) -> None:
     if is_first:
         ctx.call_on_close(at_the_end)
     told[sentence] = None
+
+
+def notes_so_far() -> list[str]:
+    return list(click.get_current_context().meta.get(__name__, ()))
+
+
+def read_over(pairs: Sequence[str]) -> dict[str, str | list]:
+    """Read the options --over.  A latency or a bandwidth among them may be a log, as in its own option."""
+    over: dict[str, str | list] = dict(split(pairs))
+    for role in ("latency", "bandwidth"):
+        parts = split_list(str(over.get(role, "")), role)
+        if any(part.startswith(("fit:", "links:")) or _names_a_file(part) for part in parts):
+            over[role] = [Measured(role).convert(part, None, None) for part in parts]
+    return over
 
 
 @contextmanager

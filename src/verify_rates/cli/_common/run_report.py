@@ -1,4 +1,4 @@
-"""What ``simulate`` prints of a run itself: its task, a table of its steps, and its warnings."""
+"""What ``simulate`` prints of a run itself: its task, and a table of its steps."""
 
 from __future__ import annotations
 
@@ -6,30 +6,12 @@ import click
 import numpy as np
 
 from verify_rates._support.screen import COLUMNS, Table, paragraphs, wrapped
-from verify_rates.cli._common.output import print_facts, print_rows, say
+from verify_rates.cli._common.output import print_facts, print_rows
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory._notation.result_base import of_measure
 
 RECORDS_SHOWN, FEW_RECORDS = 12, 6
 IN_DETAILS = ("engine", "dtype", "bits")  # rows that a short answer leaves out
-
-
-def warn(history: History) -> None:
-    if "not_compiled" in history.settings:
-        say(
-            f"note: the run used the slower array engine: {history.settings['not_compiled'].partition('; engine=')[0]}."
-        )
-    if history.growing.any():
-        say(
-            f"warning: {history.growing.sum()} of {len(history.growing)} runs diverged: {_how_it_diverged(history)}. "
-            "Try a smaller learning rate."
-        )
-
-
-def _how_it_diverged(history: History) -> str:
-    if history.diverged.any():
-        return "the values left the finite numbers"
-    return "the workers' models drift apart" if history.drifts else "the values keep growing"
 
 
 def print_details(history: History) -> None:

@@ -1,0 +1,177 @@
+"""Read from runs the very quantity that a rate bounds, and say how accurately they measure it."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from itertools import pairwise
+
+import numpy as np
+
+from verify_rates._experiment.runs import setup_of
+from verify_rates._runs import repeated
+from verify_rates.checks._base.accuracy import OF_A_POINT, _size_of_minimiser, accuracy_on, rounding_of_gap, slope_of
+from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._engine.preparation import MAX_RECORDS
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._symbolic.assumptions.record import Key
+
+MIN_POINTS = 20  # a history with fewer records at the ends of rounds is run again
+EXACT_RECORDS = 4000  # of all seeds together
+ZOOM = 20  # the first part of a long run gets so many times denser records, since the error falls fastest there
+COARSE_RECORDS = 5  # of evenly spaced records, the first few lie too far apart for that
+RESOLUTION = 100  # a bound is compared with runs down to this multiple of their accuracy
+ROUNDING_OF_RUN = 1000 * np.finfo(float).eps  # relative
+
+
+def is_mean(proved: Rate | None) -> bool:
+    return proved is not None and proved.statement["take"] != Take.LAST
+
+
+def skips_start(proved: Rate) -> bool:
+    """Whether a mean over N states counts those from 1 to N, instead of 0 to N - 1."""
+    return Key.MEAN_OVER in proved.statement
+
+
+def stride_of_mean(proved: Rate) -> int:
+    """Return the steps between two states that count in the mean."""
+    return proved.steps_per_round if proved.statement["take"] == Take.MEAN else 1
+
+
+def needs_every_step(proved: Rate) -> bool:
+    return bool(proved.statement["take"] == Take.MEAN_OF_STEPS)
+
+
+def record_spacing(proved: Rate, steps: int, seeds: int) -> int:
+    """Return the steps between two records for the rate's mean.
+
+    An error reads all samples, and can cost a thousand steps.  So a long mean over the rounds skips some of them.
+    """
+    stride = min(steps, stride_of_mean(proved))
+    is_exact = needs_every_step(proved) or seeds * (steps // stride) <= EXACT_RECORDS
+    return stride if is_exact else stride * math.ceil(steps // stride / MAX_RECORDS)
+
+
+def is_interpolated(history: History, proved: Rate | None) -> bool:
+    """Whether the records lack some states that count in the rate's mean."""
+    return (
+        proved is not None and is_mean(proved) and _widest_gap(history, stride_of_mean(proved)) > stride_of_mean(proved)
+    )
+
+
+def _widest_gap(history: History, stride: int) -> float:
+    counted, last = history.steps[history.steps % stride == 0], history.steps[-1]
+    return np.diff(counted).max(initial=0) if counted[-1] == last - last % stride else math.inf
+
+
+def errors_of(
+    history: History, measure: str, proved: Rate | None = None, last: int | None = None
+) -> tuple[History, np.ndarray, np.ndarray]:
+    """Return the runs with enough records, some ends of the rate's rounds, and there the quantity that it bounds.
+
+    With ``last``, the runs are made again up to that step.
+    """
+    setup = setup_of(history).as_it_ran()
+    is_recorded = measure in history.values and measure in setup.standard and last is None
+    last = last or int(history.steps[-1])
+    period = min(last, proved.steps_per_round) if proved else 1
+    rounds = last // period
+    if proved and is_mean(proved):
+        stride, every = min(last, stride_of_mean(proved)), record_spacing(proved, last, len(history.bits))
+        if not (is_recorded and _widest_gap(history, stride) <= every):
+            history = repeated(setup, steps=last - last % stride, measure=measure, every=every)
+        history = with_early_records(history, setup, proved, history.steps[history.steps % period == 0])
+        steps = np.unique(np.geomspace(1, rounds, MAX_RECORDS).round().astype(int)) * period
+        return history, steps, running_means(history.values[measure], history.steps, steps, proved)
+    if not (is_recorded and np.sum(history.steps % period == 0) >= min(rounds + 1, MIN_POINTS)):
+        history = repeated(setup, steps=last, measure=measure, every=period * math.ceil(rounds / MAX_RECORDS))
+    ends = history.steps % period == 0
+    return history, history.steps[ends], history.values[measure][:, ends]
+
+
+def with_early_records(history: History, setup: Setup, proved: Rate, steps: np.ndarray) -> History:
+    """Return the runs with records from their first round on.  A mean and a logarithmic axis need them."""
+    rounds = steps[steps > 0][:COARSE_RECORDS] // proved.steps_per_round
+    if not len(rounds) or rounds[0] <= 1:
+        return history
+    return _joined(zoomed_runs(setup, proved, int(rounds[-1]), history.settings["trials"]), history)
+
+
+def zoomed_runs(setup: Setup, proved: Rate, rounds: int, seeds: list[int]) -> History:
+    period, measure = proved.steps_per_round, proved.statement["measure"]
+    stride = math.ceil(rounds / MAX_RECORDS)
+    runs = repeated(setup, steps=rounds * period, measure=measure, every=period * stride, seeds=seeds)
+    return runs if stride == 1 else _joined(zoomed_runs(setup, proved, rounds // ZOOM, seeds), runs)
+
+
+def _joined(head: History, whole: History) -> History:
+    """Return the whole runs, with the denser records of their first part."""
+    later = whole.steps > head.steps[-1]
+
+    def join(early: np.ndarray, late: np.ndarray) -> np.ndarray:
+        return np.concatenate([early, late[..., later]], axis=-1)
+
+    return replace(
+        whole,
+        steps=join(head.steps, whole.steps),
+        rounds=join(head.rounds, whole.rounds),
+        bits=join(head.bits, whole.bits),
+        values={name: join(values, whole.values[name]) for name, values in head.values.items()},
+    )
+
+
+@np.errstate(over="ignore", invalid="ignore")
+def running_means(values: np.ndarray, recorded: np.ndarray, steps: np.ndarray, proved: Rate) -> np.ndarray:
+    """Return the rate's mean after each of the ``steps``, for values (seeds, R) at the ``recorded`` ones.
+
+    State j has the weight q^-j, where q is the rate's factor.  A state without a record is interpolated linearly.
+    """
+    stride = min(int(recorded[-1]), stride_of_mean(proved))
+    is_counted, counts = recorded % stride == 0, steps // stride
+    states = np.arange(counts[-1]) + int(skips_start(proved))
+    q = proved.factor if proved._is_weighted else 1.0
+    sums = [
+        _faded_sums(np.interp(states, recorded[is_counted] // stride, run[is_counted]), q, counts) for run in values
+    ]
+    return np.array(sums) / _faded_sums(np.ones(len(states)), q, counts)
+
+
+def _faded_sums(values: np.ndarray, q: float, counts: np.ndarray) -> np.ndarray:
+    """Return ``sum_{j<k} q^(k-1-j) values[j]`` for each count k.  The weights q^-j themselves would overflow."""
+    if q == 1:
+        return np.cumsum(values)[counts - 1]
+    sums = [0.0]
+    for start, end in pairwise([0, *counts]):
+        sums.append(q ** (end - start) * sums[-1] + np.sum(q ** np.arange(end - start)[::-1] * values[start:end]))
+    return np.array(sums[1:])
+
+
+def rounding_allowance(history: History, measure: str, bound: float, step: int, factor: float) -> float:
+    """Return by how much rounding may lift a run in float64 above this bound, whose error falls by ``factor`` a step.
+
+    Control variates such as SCAFFOLD's keep every rounding error, so their bias grows with the steps and with the size
+    of the start.  The model adds up that bias for as long as it remembers, which is 1/(1 - factor) steps.
+    """
+    setup = setup_of(history)
+    memory = min(step, 1 / (1 - factor)) if factor < 1 else step
+    start = float(np.linalg.norm(setup.x0))
+    of_run = accuracy_on(setup.problem, measure, bound, start=start, steps=math.ceil(step * memory))
+    least = RESOLUTION * accuracy_on(setup.problem, measure, 0.0)
+    if measure != "function_gap":  # the error of a squared norm grows with that norm
+        least += 2 * math.sqrt(least * max(bound, 0))
+    return ROUNDING_OF_RUN * abs(bound) + of_run + least
+
+
+def resolution(history: History, measure: str) -> float:
+    """The least value that the runs can measure."""
+    setup = setup_of(history)
+    coarser = float(np.finfo(history.settings.get("dtype", "float64")).eps / np.finfo(float).eps)
+    accuracy = accuracy_on(setup.problem, measure, 0.0)
+    if coarser == 1:
+        return RESOLUTION * accuracy
+    # Only rounding grows with shorter numbers.  The uncertainty of x* and f* stays as it is.
+    if measure == "function_gap":
+        return RESOLUTION * accuracy + coarser * rounding_of_gap(setup.problem)
+    slope = 1.0 if measure == "distance" else slope_of(setup.problem)
+    return RESOLUTION * accuracy + (coarser * slope * OF_A_POINT * _size_of_minimiser(setup.problem)) ** 2

@@ -1,0 +1,173 @@
+"""Choose what an experiment leaves open: the learning rate, the steps and the seeds.
+
+A bound chooses them if one reaches the target.  Otherwise short runs do, so that every call gets runs and times.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+import re
+from collections.abc import Sized
+from contextlib import suppress
+from dataclasses import replace
+from typing import NamedTuple
+
+import numpy as np
+
+from verify_rates._experiment.record import Experiment
+from verify_rates._experiment.runs import first_step, is_random, run, setup_of
+from verify_rates._experiment.times import first_error, share_of, steps_per_round
+from verify_rates._guarantees.assumptions import Refuted, Unmet
+from verify_rates._guarantees.bounded_errors import is_mean, needs_every_step, record_spacing
+from verify_rates._guarantees.claim_bounds import claimed_bounds
+from verify_rates._guarantees.covered_run import leading_rate, wanted_measure
+from verify_rates._guarantees.run_budget import affordable_steps
+from verify_rates._guarantees.tuned_bound import Bounds, learning_rate_name, tuned_bound
+from verify_rates._runs import repeated
+from verify_rates._support.progress import doing
+from verify_rates.errors import UsageError, whole
+from verify_rates.solvers._engine.history import History
+from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory.claims import Claim
+
+SEEDS = 8  # as in `compare`
+USUAL_STEPS, LONGER = 200, 10  # without a bound; runs that miss the target get so many times more
+LEAST_ROUNDS = 10  # fewer give no curve
+TRIED_RATES = (1.0, 0.1, 0.01, 0.001)  # by runs
+DECADES = 8  # by which a search may go beyond its first learning rates
+CLAIMED_ROUNDS = np.unique(np.geomspace(LEAST_ROUNDS, 1e9, 100).round().astype(int))
+REACHES, TOO_LONG = "within which the bound reaches the target", "since more would take long"
+
+
+class Chosen(NamedTuple):
+    """The complete experiment, the clauses that say what was chosen, and the bounds that chose it."""
+
+    experiment: Experiment
+    reasons: tuple[str, ...] = ()
+    bounds: Bounds | None = None
+
+
+class _Proposal(NamedTuple):
+    hyper: dict[str, float]
+    of_hyper: str
+    steps: float
+    of_steps: str
+    mean: Rate | None = None  # a bound whose mean needs its own records
+    every_step: bool = False  # a mean needs the error of every step
+
+
+def require_choosable(experiment: Experiment) -> None:
+    for name, value in experiment.hyper.items() if experiment.steps is None else ():
+        if callable(value) or np.ndim(value) or re.search(r"\[|\b[tTN]\b", str(value)):  # type: ignore[arg-type]
+            raise UsageError(f"{name} depends on the steps, so they cannot be chosen for it; give steps.")
+
+
+def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: bool) -> Chosen:
+    """Complete the experiment.  The values that a user has given stay."""
+    if claim:
+        experiment = _reopened_for(claim, experiment)
+    if experiment.steps and not experiment._open_rate:
+        return Chosen(experiment)
+    trial = first_step(experiment)
+    seeds = experiment.seeds
+    if seeds is None:
+        seeds = SEEDS if is_random(setup_of(trial)) else 1
+    bounds, proposal = None, _by_claim(experiment, trial, claim) if claim else None
+    if proposal is None:
+        open_names = set(experiment._method.hyper._fields) - set(experiment.hyper) if experiment._open_rate else ()
+        with suppress(Refuted):  # the answer will name it
+            question = setup_of(trial), wanted_measure(trial), share_of(trial)
+            bounds = tuned_bound(*question, open_names=open_names, last_only=last_only)
+            proposal = _by_bound(trial, bounds)
+    affordable = affordable_steps(trial, every_step=bool(proposal and proposal.every_step))
+    count = len(seeds) if isinstance(seeds, Sized) else whole(seeds, "seeds", 1)
+    affordable //= count
+    proposal = proposal or _by_runs(experiment, trial, affordable)
+
+    values = " and ".join(f"{name} = {value:g}" for name, value in proposal.hyper.items())
+    reasons = [f"{values}, {proposal.of_hyper}"] if values else []
+    length: dict = {}
+    if experiment.steps is None:
+        period = steps_per_round(setup_of(trial))
+        length["steps"] = int(min(proposal.steps, period * max(math.ceil(affordable / period), LEAST_ROUNDS)))
+        reasons.append(
+            f"{length['steps']:,} steps, {TOO_LONG if length['steps'] < proposal.steps else proposal.of_steps}"
+        )
+        if proposal.mean and experiment.every is None:  # so that the mean needs no second run
+            length["every"] = record_spacing(proposal.mean, length["steps"], count)
+    complete = replace(experiment, hyper={**proposal.hyper, **experiment.hyper}, seeds=seeds, **length)
+    return Chosen(complete._with_choices(experiment._chosen | {*proposal.hyper, *length}), tuple(reasons), bounds)
+
+
+def _by_bound(trial: History, bounds: Bounds) -> _Proposal | None:
+    proved, steps = leading_rate(setup_of(trial), bounds, share_of(trial))
+    if proved is None or math.isinf(steps):
+        return None
+    steps = max(steps, LEAST_ROUNDS * proved.steps_per_round)
+    mean = proved if is_mean(proved) else bounds.averaged
+    return _Proposal(
+        bounds.hyper, "whose bound is the fastest of those tried", steps, REACHES, mean, needs_every_step(proved)
+    )
+
+
+def _reopened_for(claim: Claim, experiment: Experiment) -> Experiment:
+    """A learning rate and steps that were chosen for another bound may not suit the claim, so it chooses its own."""
+    reopened = experiment.replace(**dict.fromkeys(experiment._chosen & {"gamma", "lr"}))._without_chosen_length()
+    if reopened.steps == experiment.steps and reopened._open_rate == experiment._open_rate:
+        return experiment
+    return reopened if _by_claim(reopened, first_step(reopened), claim) else experiment
+
+
+def _by_claim(experiment: Experiment, trial: History, claim: Claim) -> _Proposal | None:
+    """Go down the round learning rates, and take the one at which the claim promises the target soonest."""
+    setup, name, measure = setup_of(trial), experiment._open_rate, str(claim.measure)
+    L = setup.problem.constants.L_max
+    if claim.unknown_constants or not 0 < L < math.inf or not learning_rate_name(setup):
+        return None
+    target = share_of(trial) * first_error(repeated(setup, steps=1, measure=measure, every=1), measure)
+    steps = steps_per_round(setup) * CLAIMED_ROUNDS
+    powers = math.ceil(-math.log10(L)) - np.arange(DECADES + 1)
+    candidates = [{name: float(f"{digit}e{power}")} for power in powers for digit in (5, 2, 1)] if name else [{}]
+    best = None
+    for hyper in candidates:
+        needed = math.inf
+        with suppress(Unmet):
+            claimed = claimed_bounds(claim, replace(setup, hyper=setup.hyper | hyper), steps)
+            needed = min(steps[claimed <= target], default=math.inf)
+        if best and needed >= best.steps:
+            break
+        if needed < math.inf:
+            reason = f"at which {claim.id} is the fastest"
+            best = _Proposal(
+                hyper, reason, needed, "within which it reaches the target", every_step=claim.take == "mean"
+            )
+    return best
+
+
+def _by_runs(experiment: Experiment, trial: History, affordable: int) -> _Proposal:
+    """Try powers of ten on one seed.  This is no tuning, which `compare` does."""
+    name, period = experiment._open_rate, steps_per_round(setup_of(trial))
+    steps = experiment.steps or period * math.ceil(max(min(USUAL_STEPS, affordable), LEAST_ROUNDS * period) / period)
+
+    def final_share(hyper: dict[str, float]) -> float:
+        doing("making a short run, since no bound reaches the target")
+        changed: dict = {
+            "hyper": {**hyper, **experiment.hyper},
+            "steps": steps,
+            "every": math.ceil(steps / LEAST_ROUNDS),
+        }
+        runs = run(replace(experiment, seeds=1, until=None, **changed))
+        errors = next(iter(runs.values.values()))[0]
+        return math.inf if runs.growing.any() else float(errors[-2:].max() / (abs(errors[0]) or 1))
+
+    hyper, shares = {}, {}
+    if name:
+        shares = {rate: final_share({name: rate}) for rate in TRIED_RATES}
+        for decade in itertools.takewhile(lambda _: min(shares.values()) >= 1, range(1, DECADES)):
+            smaller = float(f"{TRIED_RATES[-1]}e-{decade}")
+            shares[smaller] = final_share({name: smaller})
+        hyper = {name: min(shares, key=lambda rate: (shares[rate], rate))}
+    reached = min(shares.values()) if name else final_share({})
+    steps *= LONGER if share_of(trial) < reached < 1 else 1
+    return _Proposal(hyper, f"the best in {len(shares)} short runs", steps, "since no bound reaches the target")

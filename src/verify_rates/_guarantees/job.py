@@ -1,0 +1,185 @@
+"""``vr.guarantee``, which is also the work of ``simulate --guarantee``.
+
+``grid`` turns an experiment into its settings.  For each, ``choices`` fills in what is open, by the bounds of
+``tuned_bound``.  The runs follow, ``curves`` sets the bounds beside them, and ``verdict`` judges them.  ``timing`` and
+``report`` read the result.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import overload
+
+from verify_rates._experiment.record import Experiment
+from verify_rates._experiment.runs import clock_of_runs, experiment_of, first_step, report_progress, run, setup_of
+from verify_rates._guarantees.choices import choose_settings, require_choosable
+from verify_rates._guarantees.claim_bounds import read_claim, require_comparable
+from verify_rates._guarantees.curves import find_guarantee, in_one_quantity
+from verify_rates._guarantees.defaults import remark_on_defaults
+from verify_rates._guarantees.grid import Setting, read_settings
+from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.tuned_bound import Bounds
+from verify_rates._pricing.run_seconds import with_defaults
+from verify_rates._support.progress import doing, shown
+from verify_rates.errors import found
+from verify_rates.solvers._engine.history import History
+from verify_rates.theory.claims import Claim
+
+
+@overload
+def guarantee(
+    history: History | Experiment,
+    *,
+    over: None = None,
+    claim: object = None,
+    worst_cases: Sequence[int] = (),
+    covered_run: bool = True,
+    take: str | None = None,
+) -> Guarantee: ...
+@overload
+def guarantee(
+    history: History | Experiment,
+    *,
+    over: Mapping[str, object],
+    claim: object = None,
+    worst_cases: Sequence[int] = (),
+    covered_run: bool = True,
+    take: str | None = None,
+) -> Guarantees: ...
+def guarantee(
+    history: History | Experiment,
+    *,
+    over: Mapping[str, object] | None = None,
+    claim: object = None,
+    worst_cases: Sequence[int] = (),
+    covered_run: bool = True,
+    take: str | None = None,
+) -> Guarantee | Guarantees:
+    """Check runs against a bound that is proved at their own constants, and time both.
+
+    The bound is on the expectation, for all problems with the same L, mu, noise and heterogeneity, and all compressors
+    and graphs with the same constants.  If an assumption fails, ``ok`` is False and ``why`` names it.
+
+    Strongly convex problems get a bound on the recorded measure, or else on the distance.  For the function gap they
+    also get one on its weighted mean, which is often far sharper.  Convex ones get a bound on the running mean of the
+    gap, and the others on that of the squared gradient.
+
+    On ``ridge``, a linear step with minibatches or rand-k also gets its exact expected error, at any learning rate.
+    Elsewhere, if no useful bound covers the learning rate, ``covered`` and ``plot()`` find one that has such a bound.
+
+    Parameters
+    ----------
+    history : an :class:`verify_rates.Experiment`, or the result of :func:`verify_rates.simulate`.  If an experiment
+        has no learning rate or no steps, they are chosen so that the bound reaches its target.
+    over : check every combination of these values, as ``{"tau": [0, 4], "latency": "10ms:1s:3"}``.  Another network
+        needs no new run or proof.  After Ctrl-C, the finished settings are returned.
+    claim : a claim, its id, a theorem from ``formula()``, or the file of its certificate.  The runs are held against
+        that too.  It chooses the measure, and the learning rate and the steps unless you have given them.
+    worst_cases : numbers of steps at which the exact worst case is found.  With noise, more than 8 can take minutes.
+    covered_run : False keeps ``covered`` and ``plot()`` from making runs at another learning rate.
+    take : "last" leaves the weighted mean out, so that a learning rate is chosen for the last iterate.
+
+    Returns
+    -------
+    A ``Guarantee``, whose ``verdict`` is "passed", "contradicted" or "inconclusive".  At the ``steps``, it has the
+    ``mean`` of the runs and the ``bound``, and ``rate`` is the proved inequality.  ``averaged`` has the same for the
+    weighted mean.  It also has ``plot()``, ``time_to()`` and the complete ``experiment``.
+    With ``over``, a mapping from each setting's name to its guarantee, with one ``verdict``, ``to_frame()`` and
+    ``plot(x="latency")``.
+
+    Examples
+    --------
+    >>> import verify_rates as vr
+    >>> e = vr.Experiment("gd(lr=0.5)", "quadratic(sigma2=0.1)", steps=40, seeds=20, measure="distance")
+    >>> checked = vr.guarantee(e)
+    >>> checked.verdict, round(checked.rate.factor, 4)
+    ('passed', 0.9025)
+    """
+    job = Job(
+        read_claim(claim), worst_cases, bool(covered_run), take is not None and bool(found(take, ["last"], "take"))
+    )
+    with shown("guarantee"):
+        if over is None and not isinstance(history, Experiment):
+            return job.check_runs(history)
+        experiment = history if isinstance(history, Experiment) else experiment_of(history)
+        answers = job.check_settings(read_settings(experiment, {} if over is None else over))
+    if answers._unfinished:
+        logging.getLogger("verify_rates").warning("Interrupted before %s.", ", ".join(answers._unfinished))
+    return answers[""] if over is None else answers
+
+
+@dataclass(frozen=True)
+class Job:
+    """What is asked about every setting.  On least squares, ``on_expectation`` gets what is known before any proof."""
+
+    claim: Claim | None
+    worst_cases: Sequence[int]
+    may_run_covered: bool
+    last_only: bool
+    jobs: int | None = None
+    on_expectation: Callable[[Guarantee], None] | None = None
+
+    def check_runs(self, history: History, known: Bounds | None = None) -> Guarantee:
+        doing("proving a rate")
+        answer = find_guarantee(
+            history, self.claim, self.worst_cases, self.on_expectation, known, last_only=self.last_only
+        )
+        return replace(answer, _given=history, _may_run_covered=self.may_run_covered, _last_only=self.last_only)
+
+    def check_settings(self, settings: Sequence[Setting]) -> Guarantees:
+        """Check each setting.  An interrupt loses none that is finished."""
+        for setting in settings:
+            self._refuse_mistakes(setting.experiment)
+        by_runs: dict[str, Guarantee] = {}
+        try:
+            for setting in settings:
+                if setting.name_of_runs not in by_runs:
+                    by_runs[setting.name_of_runs] = self._check(setting.experiment, setting.name_of_runs)
+        except KeyboardInterrupt:
+            if not by_runs:
+                raise
+        finished = [one for one in settings if one.name_of_runs in by_runs]
+        shown_runs = in_one_quantity(by_runs)
+        return Guarantees(
+            {one.name: _on_network(by_runs[one.name_of_runs], one.experiment) for one in finished},
+            {one.name: _on_network(shown_runs[one.name_of_runs], one.experiment) for one in finished},
+            {one.name: one for one in finished},
+            tuple(one.name for one in settings if one.name_of_runs not in by_runs),
+        )
+
+    def _refuse_mistakes(self, experiment: Experiment) -> None:
+        """A typo in the last setting should not wait for the proofs of the others."""
+        require_choosable(experiment)
+        doing("preparing the run")
+        trial = first_step(experiment)
+        if clock := clock_of_runs(trial):
+            clock.seconds_after(1)
+        if self.claim:
+            require_comparable(self.claim, setup_of(trial))
+
+    def _check(self, asked: Experiment, name: str) -> Guarantee:
+        chosen = choose_settings(asked, self.claim, last_only=self.last_only)
+        history = run(chosen.experiment, jobs=self.jobs, progress=report_progress)
+        answer = self.check_runs(history, chosen.bounds)
+        choices = f"Chosen for {name or 'you'}: {'; '.join(chosen.reasons)}." if chosen.reasons else ""
+        return replace(
+            answer,
+            notes=(*answer.notes, *remark_on_defaults(asked, setup_of(history))),
+            _choices=choices,
+            _may_run_covered=self.may_run_covered and not asked._open_rate,  # that search has been made
+        )
+
+
+def _on_network(answer: Guarantee, asked: Experiment) -> Guarantee:
+    """Return the same runs and bounds on the network of this experiment."""
+    if asked.network is None:
+        return answer
+    experiment = answer.experiment.replace(network=with_defaults(asked.network, asked._problem))
+
+    def moved(history: History) -> History:
+        return replace(history, setup=replace(setup_of(history), experiment=experiment))
+
+    averaged = answer.averaged and _on_network(answer.averaged, asked)
+    return replace(answer, history=moved(answer.history), averaged=averaged)

@@ -1,0 +1,251 @@
+"""The results of ``vr.guarantee``: of one setting, and of several."""
+
+from __future__ import annotations
+
+import importlib
+import math
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from functools import cached_property
+from typing import TYPE_CHECKING, NamedTuple, Unpack, cast
+
+import numpy as np
+
+from verify_rates._experiment.record import Experiment
+from verify_rates._experiment.runs import experiment_of
+from verify_rates._experiment.times import Times, first_error, share_of
+from verify_rates._guarantees.grid import Setting
+from verify_rates._guarantees.tuned_bound import MEAN_MUST_GAIN
+from verify_rates._guarantees.verdict import NO_BOUND, Finding, Verdict, name_runs
+from verify_rates._support import views
+from verify_rates._support.plain_data import Plain, plain
+from verify_rates.solvers._engine.history import History
+from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._notation.result_base import Told
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+
+class WorstCasePoint(NamedTuple):
+    """The two ends of the worst case over the run's class after so many steps."""
+
+    steps: int
+    lower: float
+    upper: float
+
+
+@dataclass(frozen=True, repr=False)
+class Guarantee(Told):
+    """Runs, and the bound on their expectation.
+
+    Attributes
+    ----------
+    history : the runs.  They were repeated with the same seeds if a record was missing.
+    why : why there is no guarantee; empty if there is one.
+    rate : the proved inequality for the class of the run.
+    start : its D or F0.
+    measure, running_mean : what is bounded, and whether it is averaged over all earlier steps.
+    steps : (K,) ends of rounds.
+    runs : (seeds, K) the bounded quantity.
+    bound : (K,) inf where the rate says nothing, or where it is below what rounding lets a run show.
+    claim, claimed : the id of a claim, and its bound (K,); inf where it says nothing.
+    notes : what was asked for and is missing.
+    expected : (K,) on least squares, the exact expectation of ``runs``, with or without a rate; else None.  It is
+        computed in floating point, and is neither a bound nor certified.  It is NaN where rounding could hide it.
+    averaged : with strong convexity, the guarantee for a weighted mean of the gap; else None.
+    """
+
+    history: History
+    why: str = ""
+    rate: Rate | None = None
+    start: float = math.nan
+    measure: str = ""
+    running_mean: bool = False
+    steps: np.ndarray = field(default_factory=lambda: np.zeros(0, int))
+    runs: np.ndarray = field(default_factory=lambda: np.zeros((0, 0)))
+    bound: np.ndarray = field(default_factory=lambda: np.zeros(0))
+    claim: str = ""
+    claimed: np.ndarray | None = None
+    worst_cases: tuple[WorstCasePoint, ...] = ()
+    notes: tuple[str, ...] = ()
+    expected: np.ndarray | None = None
+    _reach: int = 0  # a figure draws the bound up to this step, even if the runs end sooner
+    _may_run_covered: bool = True
+    averaged: Guarantee | None = None
+    _finding: Finding = NO_BOUND
+    _like: Rate | None = None  # runs without a rate are averaged as this one of another setting
+    _given: History | None = None  # the runs with the records that were asked for
+    _choices: str = ""
+    _last_only: bool = False
+    _memory: dict[object, object] = field(default_factory=dict, compare=False)  # of ``Timing``, for all networks
+
+    @property
+    def verdict(self) -> Verdict:
+        """One of "passed", "contradicted" and "inconclusive".  It covers ``averaged`` and a claim too."""
+        return self._finding.verdict
+
+    @property
+    def experiment(self) -> Experiment:
+        """What was run, with all that was chosen."""
+        return experiment_of(self.history)
+
+    @property
+    def ok(self) -> bool:
+        """Whether the run has a guarantee."""
+        return self.rate is not None
+
+    @property
+    def mean(self) -> np.ndarray:
+        """(K,) the mean over the seeds.  It estimates what the rate bounds; a single run may lie above the bound."""
+        return self.runs.mean(axis=0)
+
+    @cached_property
+    def covered(self) -> Guarantee | None:
+        """Other runs with their bound, at a learning rate for which it falls to a tenth of the initial error.
+
+        They are made on first use, as by ``plot``, if the given runs have no bound below their initial error and
+        nothing else to be compared with.  Otherwise, or if the search fails, this is None.
+        """
+        if not (self._may_run_covered and self._lacks_comparison):
+            return None
+        how_to_skip = "vr.guarantee(runs, covered_run=False) skips that"
+        return cast("Guarantee | None", views._derived("_guarantees", "_COVERED", self, how_to_skip))
+
+    @property
+    def _lacks_comparison(self) -> bool:
+        is_settled = self._has_useful_bound or self.verdict is Verdict.CONTRADICTED
+        return not (is_settled or self.expected is not None or self.claim or self.worst_cases)
+
+    @property
+    def _has_useful_bound(self) -> bool:
+        if self.rate is None:
+            return False
+        lowest = min(self.bound.min(), self.rate.bound(int(self.steps[-1]) // self.rate.steps_per_round, self.start))
+        return bool(lowest < first_error(self.history, self.measure))
+
+    @property
+    def _is_weighted(self) -> bool:
+        rate = self.rate or self._like
+        return bool(rate and rate._is_weighted)
+
+    def _proved_steps(self, share: float) -> float:
+        if self.rate is None or (target := share * first_error(self.history, self.measure)) <= 0:
+            return math.inf
+        return self.rate.rounds_to(target, self.start) * self.rate.steps_per_round
+
+    @property
+    def _leading(self) -> Guarantee:
+        """The more useful of itself and ``averaged``, with which the text and the figure lead."""
+        if self.averaged is None:
+            return self
+        own, of_mean = (one._proved_steps(share_of(self.history)) for one in (self, self.averaged))
+        is_only_test = self.averaged._has_useful_bound and not self._has_useful_bound
+        return self.averaged if MEAN_MUST_GAIN * of_mean < own or is_only_test or not self.ok else self
+
+    def plot(
+        self, path: str | None = None, *, x: str = "steps", network: object = None, **style: Unpack[views._Style]
+    ) -> Figure:
+        """The runs under the bound; ``x`` and ``network`` are those of :meth:`History.plot`."""
+        return views.figure(self, path, x=x, network=network, style=style)
+
+    def time_to(self, target: float | str | None = None, network: Mapping[str, object] | None = None) -> Times:
+        """When the runs' mean and the bound fall to this fraction of the first error; inf if they do not.
+
+        The target and the network are by default those of the experiment.  The keys are ``simulated_steps``,
+        ``proved_steps``, ``simulated_seconds`` and ``proved_seconds``; asynchronous workers get no proved seconds.
+        If no bound reaches the target, a quadratic model may add ``predicted_steps``, ``predicted_seconds`` and
+        ``predicted_largest_rate``.
+        """
+        return cast(Times, views._derived("_guarantees", "_TIMES", self, target, network))
+
+    def facts(self) -> Iterator[tuple[str, str]]:
+        """The start, and the last values."""
+        if self.expected is not None:
+            for k in np.flatnonzero(~np.isnan(self.expected))[-1:]:
+                values = f"{self.expected[k]:.4g} at step {self.steps[k]}; the runs' mean is {self.mean[k]:.4g}"
+                yield f"exact expectation of {'the mean ' if self.running_mean else ''}{self.measure}", values
+        if self.rate is None:
+            return
+        yield "start", f"{self.start:g}  (the D or F0 of this run)"
+        for k in np.flatnonzero(np.isfinite(self.bound))[-1:]:
+            runs = name_runs(self.runs)
+            yield f"step {self.steps[k]}", f"the bound is {self.bound[k]:.4g}, and {runs} is {self.mean[k]:.4g}"
+        if self.claimed is not None:
+            k = np.flatnonzero(np.isfinite(self.claimed))[-1]
+            yield self.claim, f"claims {self.claimed[k]:.4g} at step {self.steps[k]}"
+        for point in self.worst_cases:
+            yield f"worst case at step {point.steps}", f"{point.lower:.6g} to {point.upper:.6g}"
+
+    def __str__(self) -> str:
+        return str(views._derived("_guarantees", "_TEXTS", self))
+
+    __repr__ = __str__
+
+    def _repr_html_(self) -> str:
+        return str(views._derived("_guarantees", "_CELLS", self))
+
+    def to_dict(self) -> dict[str, object]:
+        """Plain data, without the single runs."""
+        names = ["ok", "notes", *(() if self.rate else ["why"]), *(() if self.expected is None else ["expected"])]
+        if self.measure:
+            names += ["measure", "running_mean", "steps", "mean", "claim", "claimed"]
+        data = {"verdict": str(self.verdict)} | {name: getattr(self, name) for name in names}
+        averaged = {"averaged": self.averaged.to_dict()} if self.averaged else {}
+        if self.rate is None:
+            return plain(data) | averaged
+        data |= {"start": self.start, "bound": self.bound, "worst_cases": [one._asdict() for one in self.worst_cases]}
+        return plain(data) | {"rate": self.rate.to_dict()} | averaged
+
+
+@dataclass(frozen=True, repr=False, eq=False)
+class Guarantees(Mapping[str, Guarantee], Plain):
+    """The guarantees of several settings, by names such as "tau=4 latency=1s"."""
+
+    _answers: dict[str, Guarantee]
+    _shown: dict[str, Guarantee]  # their bounds on one quantity, for a table or a figure
+    _settings: dict[str, Setting]
+    _unfinished: tuple[str, ...] = ()
+
+    def __getitem__(self, name: str) -> Guarantee:
+        return self._answers[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._answers)
+
+    def __len__(self) -> int:
+        return len(self._answers)
+
+    @property
+    def verdict(self) -> Verdict:
+        """Contradicted if one setting is, and passed if all have."""
+        verdicts = {answer.verdict for answer in self.values()}
+        if Verdict.CONTRADICTED in verdicts:
+            return Verdict.CONTRADICTED
+        return Verdict.PASSED if verdicts == {Verdict.PASSED} and not self._unfinished else Verdict.INCONCLUSIVE
+
+    def plot(self, path: str | None = None, *, x: str | None = None, **style: Unpack[views._Style]) -> Figure:
+        """Draw the runs solid, and their bounds dashed.
+
+        If ``x`` names a quantity that was varied, such as "latency", the figure has the times to the target.  With
+        "steps", "rounds", "bits" or "seconds", it has the errors.
+        """
+        return views.figure(self, path, x=x, style=style)
+
+    def to_frame(self) -> object:
+        """A DataFrame with each setting's values, verdict and times; without pandas, a list of dicts."""
+        rows = views._derived("_guarantees", "_ROWS", self)
+        try:
+            return importlib.import_module("pandas").DataFrame(rows, index=list(self))
+        except ImportError:
+            return rows
+
+    def to_dict(self) -> dict[str, object]:
+        """Plain data, as the command prints them."""
+        return cast(dict, views._derived("_guarantees", "_DATA", self))
+
+    def __repr__(self) -> str:
+        return str(views._derived("_guarantees", "_TEXTS", self))
+
+    def _repr_html_(self) -> str:
+        return str(views._derived("_guarantees", "_CELLS", self))

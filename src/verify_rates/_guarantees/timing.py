@@ -1,0 +1,143 @@
+"""The simulated, proved and predicted times of a guarantee.  Their steps serve every network."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Mapping
+from functools import cached_property
+from typing import TypeVar, cast
+
+import numpy as np
+
+from verify_rates._experiment.runs import clock_of_runs
+from verify_rates._experiment.times import (
+    EXACT_ROUNDS,
+    Times,
+    describe_goal,
+    describe_time,
+    first_error,
+    log_warnings,
+    share_of,
+    steps_to,
+)
+from verify_rates._guarantees.bounded_errors import errors_of, running_means
+from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.run_budget import affordable_steps
+from verify_rates._support.lazy_imports import later
+from verify_rates.solvers._engine.history import History, accurate_from
+
+with later():
+    from verify_rates._guarantees.prediction import Prediction, predict
+
+Value = TypeVar("Value")
+
+
+class Timing:
+    """The times to a share of the initial error.  By default, that and the network are the experiment's."""
+
+    def __init__(self, answer: Guarantee, share: object = None, network: Mapping[str, object] | None = None) -> None:
+        self.answer = answer
+        self.share = share_of(answer.history, share)
+        self.clock = clock_of_runs(answer.history, network)
+        self.measure = answer.measure or next(iter(answer.history.values))
+        self.target = self.share * first_error(answer.history, self.measure)
+
+    def _once(self, what: str, compute: Callable[[], Value]) -> Value:
+        key, memory = (what, self.measure, self.answer.running_mean, self.share), self.answer._memory
+        if key not in memory:
+            memory[key] = compute()
+        return cast(Value, memory[key])
+
+    @cached_property
+    def steps(self) -> dict[str, float]:
+        """The steps from which the runs' mean and the bound stay at the target; inf if they do not."""
+        predicted = {"predicted": self.prediction.steps} if self.prediction else {}
+        return {"simulated": self._once("runs", self._simulated_steps), **predicted, "proved": self._proved_steps}
+
+    @property
+    def _proved_steps(self) -> float:
+        return self.answer._proved_steps(self.share)
+
+    @property
+    def prediction(self) -> Prediction | None:
+        """That of the last iterate, if no bound reaches the target."""
+        answer, setup = self.answer, self.answer.history.setup
+        is_covered = answer._leading._proved_steps(self.share) < math.inf or self._proved_steps < math.inf
+        if is_covered or answer.running_mean or not setup or self.measure not in setup.standard:
+            return None
+        horizon = int(answer.history.steps[-1])
+        return self._once("model", lambda: predict(setup.as_it_ran(), self.measure, self.target, horizon))
+
+    def _simulated_steps(self) -> float:
+        answer, history = self.answer, self.answer.history
+        if not answer.running_mean:
+            return steps_to(history, self.measure, self.target)
+        reached = self._steps_of_mean(history, int(answer.steps[-1]))
+        if reached < math.inf or not history.setup or "steps" not in answer.experiment._chosen:
+            return reached
+        # The steps may have been chosen for the last iterate, behind which a mean lags.
+        if answer.steps[-1] < self._proved_steps <= affordable_steps(history, every_step=True) / len(answer.runs):
+            last = int(self._proved_steps)
+            return self._steps_of_mean(errors_of(history, self.measure, answer.rate, last)[0], last)
+        return reached
+
+    def _steps_of_mean(self, history: History, last: int) -> float:
+        rate = self.answer.rate or self.answer._like
+        assert rate is not None
+        period = min(last, rate.steps_per_round)
+        rounds = np.geomspace(1, last // period, EXACT_ROUNDS).round().astype(int)
+        steps = period * np.union1d(rounds, 1 + np.arange(min(last // period, EXACT_ROUNDS)))
+        (means,) = running_means(history.values[self.measure].mean(axis=0)[None], history.steps, steps, rate)
+        record = accurate_from(means, self.target)
+        return int(steps[record]) if record < len(steps) else math.inf
+
+    def seconds(self, kind: str) -> float | None:
+        if self.clock is None or (kind != "simulated" and self.clock.is_asynchronous):
+            return None
+        return self.clock.seconds_after(self.steps[kind])
+
+    @property
+    def longest(self) -> float:
+        """The most steps that are timed."""
+        return max(self.answer.history.steps[-1], *filter(math.isfinite, [0, *self.steps.values()]))
+
+    @property
+    def times(self) -> Times:
+        times: Times = {f"{kind}_steps": steps for kind, steps in self.steps.items()}
+        times |= {f"{kind}_seconds": self.seconds(kind) for kind in self.steps}
+        return times | ({"predicted_largest_rate": self.prediction.largest_rate} if self.prediction else {})
+
+    def goal(self, *, is_weighted: bool | None = None) -> str:
+        is_weighted = self.answer._is_weighted if is_weighted is None else is_weighted
+        mean = f", in {'a weighted' if is_weighted else 'the'} mean over the steps" if self.answer.running_mean else ""
+        return describe_goal(self.measure, self.share) + mean
+
+    def time(self, kind: str) -> str:
+        """Write the "simulated", the "predicted" or the "proved" time."""
+        if math.isinf(self.steps[kind]) and kind != "simulated":
+            return "no time"
+        return describe_time(self.steps[kind], self.seconds(kind), self.answer.history)
+
+    @property
+    def in_words(self) -> str:
+        return ", ".join(f"{self.time(kind)} {kind}" for kind in self.steps)
+
+
+def times_to_target(answer: Guarantee, target: object, network: Mapping[str, object] | None) -> Times:
+    """Do the work of ``Guarantee.time_to``."""
+    timing = Timing(answer, target, network)
+    log_warnings(timing.clock, timing.longest)
+    return timing.times
+
+
+def rows_of(answers: Guarantees) -> list[dict[str, object]]:
+    """Return the rows of ``Guarantees.to_frame``.  They have the times that the text shows."""
+    rows = []
+    for name, shown in answers._shown.items():
+        timing, hyper = Timing(shown), shown.history.settings["hyper"]
+        rate = {key: hyper[key] for key in ("gamma", "lr") if key in hyper}
+        quantity = {"measure": timing.measure, "running_mean": shown.running_mean}
+        rows.append(
+            rate | answers._settings[name].values | {"verdict": str(answers[name].verdict)} | quantity | timing.times
+        )
+    return rows

@@ -1,0 +1,146 @@
+"""Print and draw the answer of ``simulate``, in the order in which a user should hear of it.
+
+Runs at another learning rate come last, so that an interrupt loses nothing else.
+"""
+
+from __future__ import annotations
+
+import logging
+import warnings
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+import click
+
+from verify_rates._experiment.plain_runs import data_of_runs, warnings_on_runs
+from verify_rates._experiment.runs import clock_of_runs
+from verify_rates._experiment.times import describe_goal, describe_time, first_error, share_of, steps_to
+from verify_rates._plots.history import draw_history, guarantees_figure
+from verify_rates._pricing.number_formats import format_number
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.progress import doing
+from verify_rates._support.screen import in_columns
+from verify_rates.cli._common import run_report
+from verify_rates.cli._common.output import print_json, print_short, say
+from verify_rates.cli._common.quantity_options import notes_so_far
+from verify_rates.solvers._engine.history import History
+from verify_rates.theory._symbolic.vectors.hints import in_shell
+
+with later():
+    from verify_rates._guarantees import curves, report, result, timing, tuned_bound
+    from verify_rates._plots import guarantee_times
+
+EXIT_CODES = {"passed": 0, "contradicted": 1, "inconclusive": 4}
+HOW_TO_SKIP = "--no-covered-run skips that, and Ctrl-C keeps the answer and the figure so far"
+
+
+@contextmanager
+def overheard_warnings() -> Iterator[list[str]]:
+    """Collect the warnings that the library shows during the block, for the JSON."""
+    heard: list[str] = []
+    logger, usual = logging.getLogger("verify_rates"), warnings.showwarning
+
+    def note_record(record: logging.LogRecord) -> bool:
+        heard.append(record.getMessage())
+        return True
+
+    def show(message: Warning | str, category: type[Warning], filename: str, lineno: int, *_: object) -> None:
+        heard.append(f"warning: {message}")
+        usual(message, category, filename, lineno)
+
+    logger.addFilter(note_record)
+    vars(warnings)["showwarning"] = show
+    try:
+        yield heard
+    finally:
+        logger.removeFilter(note_record)
+        warnings.showwarning = usual
+
+
+@dataclass(frozen=True)
+class Output:
+    plot: str | None
+    x: str
+    details: bool
+    as_json: bool
+    heard: list[str]
+
+    def show_runs(self, history: History, *, has_target: bool) -> int:
+        clock, lines, times = clock_of_runs(history), [], {}
+        if has_target:
+            measure, share = next(iter(history.values)), share_of(history)
+            needed = steps_to(history, measure, share * first_error(history, measure))
+            seconds = clock.seconds_after(needed) if clock else None
+            lines.append(f"{describe_goal(measure, share)}: {describe_time(needed, seconds, history)}.")
+            times = {"steps_to_target": {"simulated": needed}, "seconds_to_target": {"simulated": seconds}}
+        if clock:
+            steps = int(history.steps[-1])
+            total = f"{steps:,} steps take {format_number(clock.seconds_after(steps))} s."
+            lines += [total, clock.describe_step(), *clock.describe_network(steps)]
+        if self.as_json:
+            self._print_json(data_of_runs(history, clock) | times)
+        elif self.details:
+            click.echo("\n".join([history.summary, *lines]))
+            run_report.print_details(history)
+        else:
+            print_short(run_report.describe(history, lines))
+        for warning in warnings_on_runs(history):
+            say(warning)
+        if self.plot:
+            doing("drawing")
+            draw_history(history, self.plot, self.x)
+        return 0
+
+    def show_guarantees(self, answers: result.Guarantees) -> int:
+        """Return the exit code."""
+        if not self.as_json:
+            self._print(answers)
+        for warning in dict.fromkeys(text for one in answers.values() for text in warnings_on_runs(one.history)):
+            say(warning)
+        covered = None
+        try:
+            if self.plot:
+                doing("drawing")
+                guarantee_times.settings_figure(answers, self.plot, x=self.x)
+                covered = self._add_covered_run(answers[""]) if "" in answers else None
+        finally:  # also after an interrupt
+            if self.as_json:
+                self._print_json(answers.to_dict() | ({"covered": covered.to_dict()} if covered else {}))
+                for choices in dict.fromkeys(filter(None, (one._choices for one in answers.values()))):
+                    say(choices)
+        if answers._unfinished:
+            raise KeyboardInterrupt
+        return EXIT_CODES[answers.verdict]
+
+    def _print(self, answers: result.Guarantees) -> None:
+        single = next(iter(answers.values())) if len(answers) == 1 and not answers._unfinished else None
+        if not self.details:
+            print_short(report.describe_run(single) if single else str(answers))
+            return
+        click.echo(in_shell("\n".join(report.opening(single)) if single else str(answers)))
+        for answer in {answers._settings[name].name_of_runs: one for name, one in answers.items()}.values():
+            click.echo(in_shell(f"\n{report.describe_theorems(answer)}"))
+            run_report.print_details(answer._given or answer.history)
+
+    def _add_covered_run(self, given: result.Guarantee) -> result.Guarantee | None:
+        is_wanted = given._may_run_covered and given._leading._lacks_comparison
+        if not is_wanted or (covered := curves.run_covered(given, HOW_TO_SKIP)) is None:
+            return None
+        guarantees_figure([given], covered, self.plot, self.x, [None])
+        if not self.as_json:
+            assert covered.history.setup is not None
+            name, times = str(tuned_bound.learning_rate_name(covered.history.setup)), timing.Timing(covered)
+            click.echo(f"\nThe figure adds runs at {name} = {covered.history.setup.hyper[name]:g}.")
+            lines = [covered._finding.sentence, f"{times.goal()}: {times.in_words}."]
+            lines += [report.describe_theorems(covered)] if self.details else []
+            click.echo(in_columns(in_shell("\n".join(lines))))
+        return covered
+
+    def _print_json(self, data: dict) -> None:
+        print_json(data | {"warnings": list(dict.fromkeys([*data["warnings"], *self.heard, *notes_so_far()]))})
+
+
+def tell_expectation(unproved: result.Guarantee) -> None:
+    for name, text in unproved.facts():
+        say(f"The {name} is {text}. Now looking for a bound.")
