@@ -25,8 +25,7 @@ from verify_rates.proofs_check.checker import _need
 # Every lemma covers these.  Where a constant needs a hypothesis, the condition that uses it declares that.
 COMMON = {"functions", "name", "objective", "L", "mu", "n", "pl", *CONSTANTS, "grad", "full_grad", *PROOF}
 COMMON |= {"noise_growth", "expected_smoothness", "dissimilarity", "L_sample", "downlink", "sampled", "mask"}
-COMMON |= {"picked", "fade"}  # they say nothing without a queue or a directed graph
-COMMON |= {"norm of x_0", "of the move"}  # they change D and the measure, and no round
+COMMON |= {"picked", "fade", "norm of x_0", "of the move"}  # by themselves they change no round
 
 MESSAGES = {*COMPRESSIONS, *SAMPLES}
 GOSSIP = {"gossip", "mixing"}

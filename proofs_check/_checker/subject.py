@@ -93,6 +93,7 @@ class Subject:
         for step in (*self.steps, *self.first_steps):
             _need(len(step.vectors) == self.places and not step.forms, "a step gives every place, and no form")
             require_whole_step(step, self.problem)
+            self.problem.reads_minimiser |= any(0 in mean for mean, _ in (*step.inputs, *step.vectors))
         self.problem.note_calls([*self.steps, *self.first_steps])
         require_covered(data, self.problem)
         if self.problem.is_directed:

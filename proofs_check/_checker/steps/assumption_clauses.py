@@ -155,6 +155,8 @@ def _of_functions(problem: Problem) -> Iterator[Assumed]:
         yield _clause("class at x*" if have_one_minimiser else "own minimisers")
     if problem.takes_subgradients:
         yield _clause("one subgradient")
+    if problem.reads_minimiser and any(one.has_corners for one in problem.classes):
+        yield _clause("asks at x*")
     yield from _stated(problem, "pl")
     if problem.operators.norm:
         name, rows = problem.operators.norm

@@ -549,9 +549,6 @@ class Running:
         """The point of a call that asks for a gradient or a value.  With corners, only x* has a known gradient."""
         is_known = call.word == "value" or x == self.origin or self._has_gradients(call.function)
         _need(is_known, "a nonsmooth function has no gradient")
-        # The known subgradient at x* is the one that shows it to be optimal.  A step might get any other.
-        is_ambiguous = self.in_step and x == self.origin and self._class(call.function).has_corners
-        _need(not is_ambiguous, "a step asks for no subgradient at x*")
         point = self.point(x, call.function)
         if self.in_step and call.function == OWN:
             self.asked.add(point)

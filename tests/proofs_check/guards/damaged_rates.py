@@ -152,8 +152,6 @@ CALLS = Table(
         ("after a grad of its own step", {"steps": SPLIT_PAIR}),
         ("after a grad of its own step", {"steps": SPLIT_PAIR, "coins": ["1/2", "1/2"]}),
         ("after a grad of its own step", {"first": SPLIT_PAIR}),
-        ("no subgradient at x*", {"problem.functions": "convex"} | calls(["full_grad", shared({0: "1"})])),
-        ("no subgradient at x*", WITH_CORNERS | calls(["full_grad", shared({0: "1"}), 1])),
         ("shares the draw of a grad", calls(GRAD, ["same_grad", own({3: "1"})])),
         ("has no gradient", WITH_CORNERS | calls(["full_grad", X, 1])),
         ("known only at x*", WITH_CORNERS | {"measure.calls": [["value", X, 1]]}),

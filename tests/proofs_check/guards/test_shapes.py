@@ -34,12 +34,12 @@ def test_a_pair_of_gradients_does_not_reach_across_a_long_run():
         check(forged | dict.fromkeys(("rate", "functions.0.factor", "bound.factor"), "1/500"))
 
 
-def test_a_step_does_not_know_its_subgradient_at_the_minimiser():
+def test_the_sentence_says_which_subgradient_a_step_gets_at_the_minimiser():
     """For f = |x|, the step to x* - g(x*) may end at the distance 1, and not at 0."""
     step = script([["full_grad", shared({0: "1"})]], [shared({0: "1", 3: "-1"}), SPARE])
-    assert check({"steps": [step]}).floor == {"1": "0"}
-    with pytest.raises(Refused, match="no subgradient at x"):
-        check({"steps": [step], "problem.functions": "convex"})
+    said = "asks at x* gets the subgradients that show it to be optimal"
+    assert said not in check({"steps": [step]}).sentence
+    assert said in check({"steps": [step], "problem.functions": "convex"}).sentence
 
 
 def test_a_draw_after_a_long_run_depends_on_what_the_whole_run_has_heard(monkeypatch):
