@@ -69,7 +69,7 @@ WITH_CONSTANTS: tuple[str, ...] = (
 WITH_CONSTANTS += ("growing sigma2", "growing zeta2_sup")
 OF_SEVERAL_WORKERS = ("zeta2_sup", "zeta2_star", "mixing")
 # The step says these; "functions" is read apart.
-IN_THE_RULE = ("functions", "gossip", "push_sum", "tau", "operators", "shares")
+IN_THE_RULE = ("functions", "gossip", "push_sum", "tau", "operators", "shares", "asks at x*")
 
 Point = Mapping[str, float]
 
