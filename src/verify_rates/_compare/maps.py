@@ -29,6 +29,7 @@ from verify_rates._compare.question.grid import Grid, as_axes, fix_at_cell, list
 from verify_rates._compare.question.plan import Plan
 from verify_rates._compare.question.rivals import list_rivals
 from verify_rates._compare.question.task import Task
+from verify_rates._compare.replay import with_experiments
 from verify_rates._compare.runs.entrant import SGD, Entrant
 from verify_rates._compare.work import cached_studies, compute_studies, make_entrant
 from verify_rates._pricing.axes import Link
@@ -138,7 +139,8 @@ class MapMaker:
         def look_up(key: _Key, link: Link) -> _TunedCell:
             entrant = entrants[key]
             link = _link_of(entrant.entry, link)
-            return _TunedCell(entrant, link, studies[key][entrant.plan.links.index(link)])
+            index = entrant.plan.links.index(link)
+            return _TunedCell(entrant, link, with_experiments(studies[key][index], entrant, entrant.plan.axes[index]))
 
         return [[list(map(look_up, keys, grid.links)) for keys in keys_by_layer] for grid in grids]
 
@@ -179,8 +181,7 @@ def _advise_on_winner(
     (panel, *_), *other_problems = panels_of(result)
     if not panel.cells_with_time:
         return []
-    winner = panel.strongest_rival(panel.best) if panel.loses_to_rival(panel.best) else panel.leader(panel.best)
-    cell = next(cells[panel.best] for study, cells in zip(studies, layers, strict=True) if study is winner)
+    cell = next(cells[panel.best] for study, cells in zip(studies, layers, strict=True) if study is panel.winner)
     return advise(cell.entrant, cell.link, cell.study, names_problem=bool(other_problems))
 
 
@@ -285,4 +286,5 @@ def _reprice(link: Link, tuned: _TunedCell) -> Point:
         tuned_high=run_slowdown * point.tuned_high,
         predicted=point.predicted * slowdown(point.predicted, point.predicted_settings, point.predicted_batches),
         bound=bound,
+        _experiment=None,  # it has the former link
     )

@@ -53,7 +53,7 @@ SHORT_MOVES = MOVES[2:]  # near a guess
 FALLS = (0, 1 / 2, 1)  # from a guess that does not arrive
 UNRESOLVED = 0.1  # share of the accuracy that may lie on directions which the model has not found
 
-POWERS = {"distance": 0, "grad_norm": 2}  # of the curvature, as a mode's weight in the error
+WEIGHTS = {"distance": (1, 0), "function_gap": (0.5, 1), "grad_norm": (1, 2)}  # of a mode: factor * curvature**power
 
 
 class Prediction(NamedTuple):
@@ -87,7 +87,8 @@ class Forecast:
         measure: str = "distance",
     ) -> None:
         method = get_method(method)
-        self.model, self.power = model, POWERS[found(measure, POWERS, "measure of a prediction")]
+        self.model = model
+        self.factor, self.power = WEIGHTS[found(measure, WEIGHTS, "measure of a prediction")]
         self.hyper = _hyper_of(method, hyper, 1 / model.curvatures[-1])
         words = set(check_kinds(method, self.hyper)) | every_word(method, self.hyper)
         self.early, self.round = early_steps_and_round(method, self.hyper)
@@ -148,7 +149,7 @@ class Forecast:
 
     @np.errstate(all="ignore")
     def _rounds(self, gamma: float, eps: float, most: float) -> float:
-        if self.model.unresolved * self.model.curvatures.min() ** self.power > UNRESOLVED * eps:
+        if self.factor * self.model.unresolved * self.model.curvatures.min() ** self.power > UNRESOLVED * eps:
             raise Unsupported(
                 "there is no prediction to this accuracy, since the problem is too large for a dense Hessian, "
                 "and the Lanczos method has not resolved its flattest directions."
@@ -202,7 +203,7 @@ class Forecast:
     def _weights(self, layout: Layout) -> np.ndarray:
         """The weights of the coordinates' squares, in the error and then in each channel."""
         modes = self.setup.modes
-        squares = {"x": modes.curvatures[:, None] ** self.power * modes.is_mean} | layout.channels
+        squares = {"x": self.factor * modes.curvatures[:, None] ** self.power * modes.is_mean} | layout.channels
         weights = np.zeros((*layout.shape, len(squares), len(layout.names)))
         for row, (name, weight) in enumerate(squares.items()):
             weights[..., row, layout.names.index(name)] = weight

@@ -26,6 +26,8 @@ from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.html_tables import short_html
 from verify_rates._compare.answer.map_text import long_map, short_map
 from verify_rates._compare.answer.notes import write_notes
+from verify_rates._compare.answer.panels import panels_of
+from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import (
     Arrived,
     Basis,
@@ -41,17 +43,18 @@ from verify_rates._compare.answer.result import (
     Tuning,
 )
 from verify_rates._compare.answer.short_answer import short_answer
-from verify_rates._compare.answer.winners import summarise
+from verify_rates._compare.answer.winners import summarise, tied
 from verify_rates._compare.question.grid import list_cells
+from verify_rates._experiment.record import Experiment
 from verify_rates._pricing.axes import Range
 from verify_rates._pricing.settings import Settings
 from verify_rates._support import views
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain, plain
-from verify_rates.checks._processes import optional
+from verify_rates.checks._processes import optional, tell
 from verify_rates.checks.reports.report import save_text
-from verify_rates.errors import Unsupported
+from verify_rates.errors import Unsupported, UsageError
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -64,10 +67,11 @@ with later():
 
 FORMAT, FORMAT_OF_MAP = "comparison 1", "comparison map 1"
 # The fields that the data have only where they apply.
-OPTIONAL = ("arrivals", "tuned_by_start", "over", "baselines", "rivals", "advice")
+OPTIONAL = ("arrivals", "tuned_by_start", "tuned_run", "over", "baselines", "rivals", "advice")
 # The times that come first in a frame: of the bound; of runs at its step size, on our hard function and on the data; of
 # tuned runs; of the quadratic model; and the time that an explicit function forces.
 FIRST_TIMES = ("bound", "hard", "data", "tuned", "predicted", "forced")
+NO_COLUMNS = ("value", "tuned_by_start", "tuned_run", "_experiment")
 # It tunes a map on some networks, and returns a function that gives the map on any network.
 PrepareMoves = Callable[[Sequence[Settings]], Callable[[Settings], "Comparison"]]
 Data = Mapping[str, Any]  # as read from JSON
@@ -113,6 +117,23 @@ class Comparison(Plain):
     def sweeps(self) -> list[Comparison]:
         """This comparison, and that over the bandwidth if there is one."""
         return [self, self.over_bandwidth] if self.over_bandwidth else [self]
+
+    @property
+    def experiment(self) -> Experiment:
+        """The winner on the first problem, which ``simulate`` repeats.  Each study and each point has one too."""
+        for doubt in (panels_of(self)[0][0] if self.over else make_races(self.sweeps)[0]).doubts:
+            tell(f"this is the fastest entrant, but no clear winner. {doubt.removesuffix('.')}")
+        if self.over:
+            panel = panels_of(self)[0][0]
+            if panel.cells_with_time:
+                return panel.winner.points[panel.best].experiment
+        elif len((race := make_races(self.sweeps)[0]).cases) > 1:
+            raise UsageError(
+                "each network has its own winner; compare on one, or take studies[i].points[j].experiment."
+            )
+        elif tied(race.cases[0]):
+            return race.studies[race.winner].experiment
+        raise UsageError("no method has reached the target, so no run can be repeated.")
 
     @property
     def verdict(self) -> str:
@@ -247,7 +268,7 @@ def _table_rows(result: Comparison) -> Iterator[dict[str, object]]:
     baselines = {study.problem: study for study in result.baselines}
     for study in result.studies:
         for index, (cell, point) in enumerate(zip(cells, study.points, strict=True)):
-            fields = {name: getattr(point, name) for name in vars(point) if name not in ("value", "tuned_by_start")}
+            fields = {name: getattr(point, name) for name in vars(point) if name not in NO_COLUMNS}
 
             # Each setting gets a column: H for the bound, tuned_H for the runs, and predicted_H.
             settings = dict(fields.pop("settings"))

@@ -149,6 +149,11 @@ class Panel:
         return best
 
     @property
+    def winner(self) -> Study:
+        """The fastest method in the ``best`` cell, or a rival that is clearly faster."""
+        return self.strongest_rival(self.best) if self.loses_to_rival(self.best) else self.leader(self.best)
+
+    @property
     def fastest_cell(self) -> int:
         """The cell with the least time on the network of the ``best`` one."""
         return self.tied_for_first(self.best)[0]

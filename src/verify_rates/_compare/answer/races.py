@@ -16,7 +16,7 @@ from itertools import chain
 from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
-from verify_rates._compare.answer.winners import fastest, points_by_network
+from verify_rates._compare.answer.winners import fastest, points_by_network, tied
 
 _SHARDS = re.compile(r" \(shards=\w+\)$")  # it ends the name of a problem that differs from another in its split alone
 
@@ -66,6 +66,11 @@ class Race:
     @property
     def name(self) -> str:
         return f"{self.problem}, {self.workers}" if self.workers else self.studies[0].problem
+
+    @property
+    def winner(self) -> int:
+        """The fastest method on the first network, where one must arrive.  Among tied ones, it is the headline's."""
+        return max(tied(self.cases[0]), key=lambda method: len(self.gains(method)))
 
     def gains(self, method: int) -> list[float]:
         """Return the method's speed-ups over the first one, on the networks where it is clearly faster than that."""

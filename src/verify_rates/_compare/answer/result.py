@@ -20,6 +20,9 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Generic, TypeVar
 
+from verify_rates._experiment.record import Experiment
+from verify_rates.errors import Unsupported, UsageError
+
 CLOSE = 2  # the factor within which a prediction counts as right
 Value = TypeVar("Value")
 
@@ -98,6 +101,7 @@ class Point:
     value : of the latency, the bandwidth or delta.
     tuned, tuned_low, tuned_high : on the data, at the best settings and step size; with a 95 % interval over seeds.
     tuned_steps, tuned_seeds : the steps of that run, and the seeds that have measured them; 0 if that is not known.
+    tuned_run : the length of these runs, the distance of their records, and their engine, as for ``simulate``.
     tuned_by_start : on a trace, the seconds from each of the starts that all methods share; ``tuned`` is their mean.
     tuned_batches, predicted_batches, batches : those that a gradient averages: in runs, on the model and in the bound.
     at_given_batch : the measured seconds of SGD without accumulation.
@@ -143,6 +147,15 @@ class Point:
     at_ends: str = ""
     tuned_seeds: int = 0
     tuned_by_start: list[float] = field(default_factory=list)
+    tuned_run: dict[str, object] = field(default_factory=dict)
+    _experiment: Pending[Experiment | None] | None = field(default=None, compare=False, repr=False)
+
+    @property
+    def experiment(self) -> Experiment:
+        """The experiment whose runs repeat ``tuned_steps`` and ``tuned``."""
+        if self._experiment and (experiment := self._experiment.compute()):
+            return experiment
+        raise Unsupported("the experiment of a stored or copied comparison, which lacks its problem; compare again")
 
     @property
     def prediction_ratio(self) -> float:
@@ -364,6 +377,13 @@ class Study:
     is_measured: bool = True
     arrivals: list[Arrived] = field(default_factory=list)
     doubts: list[str] | None = field(default_factory=list)
+
+    @property
+    def experiment(self) -> Experiment:
+        """The experiment of its only point."""
+        if len(self.points) > 1:
+            raise UsageError("each network or cell has its own experiment; pick one, as points[0].experiment.")
+        return self.points[0].experiment
 
     @property
     def is_claim(self) -> bool:

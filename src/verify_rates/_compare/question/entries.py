@@ -18,9 +18,11 @@ from functools import cached_property
 from typing import cast, get_type_hints
 
 from verify_rates._arguments import userfile
+from verify_rates._arguments.spellings import read_delta, split_method
 from verify_rates._compare.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
 from verify_rates._compare.question.outer_rate import find_outer_rate
 from verify_rates._compare.question.task import Task
+from verify_rates._pricing.axes import READERS
 from verify_rates._pricing.messages import CONTRACTIVE, MASK, Messages
 from verify_rates._pricing.settings import (
     Setting,
@@ -33,7 +35,6 @@ from verify_rates._pricing.values import as_list, as_numbers, require_an_exchang
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._sampling import SAMPLING_WORDS
-from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers._step_inspection import words_in
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._tracing.graph import Hyper
@@ -65,6 +66,7 @@ class Entry:
     control : DeCo's rule, if that chooses its delay and its compression ratio on a bandwidth trace.
     is_in_hindsight : it is the tuned rival of such a rule.
     reweights : its server weighs each update by how seldom that worker arrives.
+    delta : the compression ratio that was given for this method alone.
     """
 
     method: Method
@@ -77,6 +79,7 @@ class Entry:
     control: Control | None = None
     is_in_hindsight: bool = False
     reweights: bool = False
+    delta: float | None = None
 
     @property
     def label(self) -> str:
@@ -110,6 +113,8 @@ class Entry:
             given.append(f"{name}=[{texts}]")
         if self.buffers:
             given.append(f"buffer={list(self.buffers) if len(self.buffers) > 1 else self.buffers[0]}")
+        if self.delta:
+            given.append(f"delta={self.delta:g}")
         if self.reweights:
             given.append("reweight=true")
         if self.names_compressor:
@@ -276,8 +281,9 @@ def _require_consistent(entries: list[Entry]) -> None:
                 f"the claim {entry.claims[0].id} is not about the arrivals of a time line, which compare gives to "
                 f"{entry.method.name}; test it with check."
             )
-        if entry.names_compressor and not entry.compresses:
-            raise UsageError(f"{entry.method.name} does not compress; leave its compressor out.")
+        if (entry.names_compressor or entry.delta) and not entry.compresses:
+            unused = "delta" if entry.delta else "compressor"
+            raise UsageError(f"{entry.method.name} does not compress; leave its {unused} out.")
         if len({is_convex(claim) for claim in entry.claims}) < len(entry.claims):
             raise UsageError(f"{entry.method.name} has two claims about the same functions; compare one at a time.")
 
@@ -315,10 +321,11 @@ def read_entry(spec: MethodSpec) -> Entry:
     if "gamma" in with_gamma(method, options):
         raise UsageError(f"compare chooses gamma itself; leave it out of {method.name}.")
 
-    # Three options belong to the comparison, unless the method has a hyper-parameter of that name.
+    # Four options belong to the comparison, unless the method has a hyper-parameter of that name.
     own = method.hyper._fields
     compressor = None if "compressor" in own else options.pop("compressor", None)
     reweight = False if "reweight" in own else options.pop("reweight", False)
+    delta = READERS["delta"](str(options.pop("delta")), "delta") if "delta" in options else None
     sizes = as_numbers(options.pop("buffer"), "buffer") if "buffer" in options and "buffer" not in own else ()
     buffers = {whole(int(size) if size % 1 == 0 else size, "buffer") for size in sizes}
 
@@ -329,6 +336,7 @@ def read_entry(spec: MethodSpec) -> Entry:
         compressor=cast("str | Compressor | None", compressor),
         names_compressor=compressor is not None,
         lists={parameter: values for parameter, values in hyper.items() if len(values) > 1},
+        delta=delta,
         buffers=tuple(sorted(buffers)),
         reweights=found(str(reweight).lower(), ("true", "false"), "value of reweight") == "true",
     )
@@ -349,9 +357,7 @@ def _split(spec: MethodSpec) -> tuple[str | Method, dict[str, object]]:
     if isinstance(spec, str) and "=" in spec and not {"(", ":"} & set(spec):
         raise UsageError(f"write {spec} inside its method, as in 'local_sgd(H=8)'.")
     if isinstance(spec, str) and not isinstance(spec, _BuiltIn):
-        name, unnamed, options = split_spec(spec, "method")
-        if unnamed:
-            raise UsageError(f"{unnamed[0]!r} of {name} is not of the form key=value, as in 'local_sgd(H=8)'.")
+        name, options = split_method(spec)
         return name, dict(options)
     return cast("str | Method", spec), {}
 
@@ -388,4 +394,7 @@ def choose_compressor(entry: Entry, problem: Oracle) -> Messages | None:
         return None
     is_mask = "masked" in entry.operations
     given = entry.compressor or entry.method.compressor or (MASK if is_mask else CONTRACTIVE)
-    return Messages.of(given, problem.d, is_mask, shapes_of(problem))
+    asked: dict = {"method": entry.method, "compressor": given, "delta": entry.delta}
+    read_delta(asked, None if shapes_of(problem) else problem.d)
+    messages = Messages.of(asked["compressor"], problem.d, is_mask, shapes_of(problem))
+    return replace(messages, meant=entry.delta or messages.meant)

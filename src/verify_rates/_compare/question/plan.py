@@ -46,6 +46,7 @@ class Plan:
     is_map : the answer is a table over one or two quantities, such as tau and delta.  Each axis is then one network.
         Its bounds are not tested by runs, and get no hard function as a lower bound.
     any_delays : a bound must hold if the delay of each message is anything from 0 to tau.
+    as_given : the speeds and the trace as the user has given them, for the experiments of the result.
     """
 
     axes: tuple[Axis, ...]
@@ -68,6 +69,7 @@ class Plan:
     bandwidths: tuple[float, ...] = ()
     is_map: bool = False
     any_delays: bool = False
+    as_given: Mapping[str, object] = field(default_factory=dict, repr=False, compare=False)
 
     @property
     def links(self) -> list[Link]:

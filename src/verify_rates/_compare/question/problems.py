@@ -12,7 +12,9 @@ from collections.abc import Iterable
 from dataclasses import replace
 from pathlib import Path
 
+from verify_rates._arguments.spellings import read_target
 from verify_rates._compare.question.entries import is_convex
+from verify_rates._compare.question.error_measures import MEASURES
 from verify_rates._compare.question.task import Task, describe_problem, is_strongly_convex
 from verify_rates._pricing.values import as_list, as_number
 from verify_rates.errors import UsageError
@@ -39,16 +41,19 @@ def read_tasks(
     given: str | Oracle | Iterable[str | Oracle] | None,
     data: str | Path | None,
     workers: int | None,
-    target: float | None,
+    target: float | str | None,
     claimed: list[Claim],
     wants_loss: bool = False,
     weights: Weights = None,
+    measure: str | None = None,
 ) -> list[Task]:
     """Return a task for each named problem.
 
     By default these are the convex and the nonconvex task on the digits, or those that the claims are about.  A model
     is measured by its loss, unless a target or a claim asks for another error.
     """
+    if isinstance(target, str) and target.endswith("%"):
+        target = read_target(target)
     if target is not None and not 0 < as_number(target, "target") < 1:
         raise UsageError(f"target is a fraction of the first error, above 0 and below 1, not {target!r}.")
 
@@ -65,7 +70,9 @@ def read_tasks(
         usual_target = TARGETS[True] if convex else getattr(problem, "_gradient_target", GRADIENT_TARGET)
         task = Task(problem, convex, usual_target if target is None else as_number(target, "target"))
         is_model = has_held_out(problem) or bool(shapes_of(problem))  # it has held-out data, or layers
-        if wants_loss or (is_model and target is None and not claimed):
+        if measure is not None:
+            task = _with_measure(task, measure)
+        elif wants_loss or (is_model and target is None and not claimed):
             task = replace(task, error="held_out_loss" if has_held_out(problem) else "loss")
         if not task.values.get("G0"):  # the squared gradient at the start
             raise UsageError(f"{problem.name} has no gradient at its start, so there is no accuracy to reach.")
@@ -74,6 +81,13 @@ def read_tasks(
     for claim in claimed:
         _require_task_for(claim, tasks)
     return [replace(task, remark=_tell_apart(task, tasks)) for task in tasks]
+
+
+def _with_measure(task: Task, measure: str) -> Task:
+    known = [name for name in ("distance", "function_gap", "grad_norm") if MEASURES[name].first_symbol in task.values]
+    if measure not in known:
+        raise UsageError(f"on {task.name}, compare times one measure of {', '.join(known)}; for a loss, give a budget.")
+    return task if measure == task.measure else replace(task, error=measure)
 
 
 def _require_task_for(claim: Claim, tasks: list[Task]) -> None:

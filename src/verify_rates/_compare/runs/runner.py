@@ -226,7 +226,7 @@ class Runner:
 
     def first_error(self, task: Task) -> float:
         """Return the error at the start.  If it is not among the task's constants, a run of one step records it."""
-        if not (size_of(self.measure) or task.error):
+        if not (size_of(self.measure) or self.measure == task.error):
             return task.values[MEASURES[self.measure_name].first_symbol]
 
         def measure_at_start() -> list[float]:

@@ -106,6 +106,11 @@ class Tuner:
         runner, _ = self._runner_and_settings(choice)
         return runner.record(self._entrant.task, tuned.convergence.run)
 
+    def describe_run(self, choice: Choice, tuned: Tuned) -> dict[str, object]:
+        """Return the arguments with which ``simulate`` makes the same records, up to where these have stopped."""
+        engine = {"engine": "numpy"} if self._entrant.runner.uncompiled else {}
+        return {"steps": int(self.record(choice, tuned).steps[-1]), "every": tuned.convergence.run.every, **engine}
+
     def measure_prediction(self, choice: Choice) -> float:
         """Return the steps of fresh seeds at the predicted step size; NaN if they need far more than predicted."""
         gamma, expected = self._predicted(choice)

@@ -1,0 +1,75 @@
+"""Give each measured time of a comparison the ``vr.Experiment`` whose runs repeat it."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import replace
+from functools import partial
+
+from verify_rates._compare.answer.result import Pending, Point, Study
+from verify_rates._compare.question.plan import CONSTANT
+from verify_rates._compare.runs.entrant import Entrant
+from verify_rates._compare.runs.runner import FRESH_SEED_OFFSET
+from verify_rates._experiment.record import FULL_PASS, Experiment
+from verify_rates._pricing.axes import Axis, Link
+from verify_rates._pricing.settings import DELTA, hyper_parameters
+from verify_rates.errors import Unsupported
+from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.theory._timeline.encoding import without_time
+
+
+def with_experiments(study: Study, entrant: Entrant, axis: Axis) -> Study:
+    points = [
+        replace(point, _experiment=Pending(partial(_make_experiment, entrant, link, point), None))
+        for point, link in zip(study.points, axis.links, strict=True)
+    ]
+    return replace(study, points=points)
+
+
+def _make_experiment(entrant: Entrant, link: Link, point: Point) -> Experiment:
+    entry, task, plan = entrant.entry, entrant.task, entrant.plan
+    if reason := _why_no_experiment(entrant, point):
+        raise Unsupported(f"an experiment that repeats {entry.label}: {reason}")
+    settings = entrant.complete(point.tuned_settings)
+    network: dict = {**plan.network, **plan.as_given, "latency": link.latency, "bandwidth": link.bandwidth}
+    if plan.recording and plan.recording.has_own_latency:
+        del network["latency"]
+    if settings.get(DELTA) == 1:  # whole vectors were not compressed
+        network["encode"] = without_time(network["encode"])
+    options: dict = {**plan.run_options(entry), **point.tuned_run}
+    compressor = entrant.runner.compressor(task, settings)
+    has_text = compressor and not (shapes_of(task.problem) or is_own(compressor))
+    experiment = Experiment(
+        entry.method,
+        task.problem,
+        entry.method.hypers(gamma=point.tuned_gamma, **hyper_parameters(settings))._asdict(),
+        compressor=str(compressor) if has_text else compressor,
+        accumulate=FULL_PASS if point.tuned_batches >= task.full_pass else point.tuned_batches,
+        x0=task.start if task.is_nudged else None,
+        seeds=point.tuned_seeds,
+        seed=plan.seed + FRESH_SEED_OFFSET,
+        network=network,
+        measure=task.measure,
+        target=task.target,
+        arrival="first",
+        **options,
+    )
+    chosen = {"gamma", "x0", "seeds", "seed", "steps", "every"}
+    return experiment._with_choices(chosen | {"accumulate"} if len(plan.batches) > 1 else chosen)
+
+
+def _why_no_experiment(entrant: Entrant, point: Point) -> str:
+    if not math.isfinite(point.tuned):
+        return "nothing was run" if entrant.plan.predict_only else "its runs have not reached the target"
+    if entrant.plan.schedule != CONSTANT:
+        return "its time is interpolated between two schedules of different lengths, so no single run has it"
+    if entrant.task.is_training:
+        return "it was timed to a value of the loss, and an experiment to a fraction of the first error"
+    if entrant.entry.is_asynchronous:
+        return "its updates came from the first workers to finish, and simulate draws the workers uniformly"
+    if entrant.entry.control or entrant.entry.is_in_hindsight:
+        return "its delay and its compression depend on DeCo's rule, which simulate does not apply"
+    if entrant.messages and entrant.messages.is_counted:
+        return "its messages vary in length, and only compare prices these"
+    return ""

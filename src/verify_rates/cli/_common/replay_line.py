@@ -1,0 +1,53 @@
+"""Write the ``simulate`` command that repeats the winner of a comparison."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Sequence
+
+from verify_rates._compare.question.task import describe_problem
+from verify_rates._experiment.record import Experiment
+from verify_rates._pricing.run_seconds import with_defaults
+from verify_rates._support.screen import COLUMNS
+from verify_rates.errors import Unsupported
+
+OPTIONS = ("compressor", "topology", "sampled", "accumulate", "steps", "every", "seeds", "seed", "engine", "measure")
+UNITS = {"latency": "s", "bandwidth": "bit/s", "compute": "s"}
+
+
+def write_simulate_line(experiment: Experiment, files: Sequence[str]) -> str:
+    """Return the command, with all the digits of its numbers.  ``files`` are those of ``--from``."""
+    problem = describe_problem(experiment._problem)
+    if problem is None or experiment.x0 is not None:
+        raise Unsupported("a command for this problem or this start")
+    family, options = problem.pop("name"), {"from": list(files), "data": problem.pop("data", None)}
+    if isinstance(weights := problem.pop("weights", None), list):
+        weights = ",".join(map(str, weights))
+    changed = [name for name in problem if problem[name] != getattr(type(experiment.problem), name, None)]
+    spec = ", ".join(f"{name}={_write(name, problem[name])}" for name in changed)
+    options |= {"problem": f"{family}({spec})", "weights": weights}
+    options |= {name: getattr(experiment, name) for name in (*OPTIONS, "target", "arrival")}
+    options |= experiment.network or {}
+
+    method = experiment._method
+    hyper = {name: value for name, value in experiment.hyper.items() if value != method.hyper._field_defaults.get(name)}
+    pieces = [shlex.quote(method.name), *(f"{name}={value}" for name, value in hyper.items())]
+    usual = with_defaults({"accumulate": 1, "encode": 0, "link": "fifo"}, experiment._problem)
+    for name, given in options.items():
+        values = given if isinstance(given, list | tuple) else [] if given == usual.get(name) else [given]
+        pieces += [f"--{name.replace('_', '-')} {shlex.quote(_write(name, value))}" for value in values]
+
+    lines = ["  verify-rates simulate"]
+    for piece in pieces:
+        if len(f"{lines[-1]} {piece} \\") > COLUMNS:
+            lines.append("   ")
+        lines[-1] += f" {piece}"
+    return " \\\n".join(lines)
+
+
+def _write(name: str, value: object) -> str:
+    if type(value) in (int, float):
+        return str(value).removesuffix(".0") + UNITS.get(name, "")
+    if isinstance(value, str | bool | None):
+        return str(value)
+    raise Unsupported(f"a command with this {name}")
