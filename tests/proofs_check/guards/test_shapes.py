@@ -70,3 +70,11 @@ def test_the_lists_name_just_the_parts_of_the_format():
     fields = {name for kind in FIELDS.values() for names in kind for name in names}
     parts = {*fields, *RATE["problem"], *ASSUMPTIONS, *OPTIONAL, *ALL_WORDS, "value"}
     assert shapes.COMMON.union(*(shape.own | shape.covered for shape in SHAPES)) == parts
+
+
+def test_a_hyper_parameter_does_not_redefine_the_q_of_a_weighted_mean():
+    """After one step the mean is D, but with q = 1/100 the bound would be D/50."""
+    twice = {"functions.0.products": [[0, 0, "2"]], "multipliers.start": [[["initial", "2"]]], "bound.constant": "2"}
+    named = {"about.hyper": {"q": "1/100"}}
+    assert "with h.q = 1/100" in check(twice | named | {"take": "mean"}).sentence
+    assert "with q = 1/100" in check(named).sentence
