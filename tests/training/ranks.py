@@ -7,14 +7,13 @@ import tempfile
 import traceback
 
 import cloudpickle
-import numba
 import numpy as np
 import torch
 import torch.distributed as dist
 from shipped import shipped
 
 import verify_rates as vr
-from verify_rates._training import fusion
+from verify_rates._training import fusion, loops
 
 PATIENCE = 300  # seconds, after which a rank counts as hanging
 CONTEXT = multiprocessing.get_context("forkserver")
@@ -62,7 +61,7 @@ def fuse_uncompiled():
     """Let a rank fuse even a small model.  Python runs the loops, since compiling them all would take minutes."""
     fusion.LEAST_WEIGHTS, fusion.LONGEST_PIECE = 0, 20
     np.seterr(all="ignore")  # the checksum overflows on purpose
-    numba.config.DISABLE_JIT = True
+    loops.kept = lambda **options: lambda loop: loop
 
 
 def network(seed=0, dtype=torch.float64):

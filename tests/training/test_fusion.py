@@ -1,5 +1,6 @@
 """The compiled passes give the results of PyTorch's operations, and overwrite nothing that somebody still needs."""
 
+import collections
 import copy
 import math
 import warnings
@@ -62,7 +63,6 @@ ODD_TENSORS = {
     "bfloat16": lambda first: torch.randn(50).bfloat16(),
     "scalar": lambda first: torch.randn(()),
     "tied": lambda first: first,
-    "same memory": lambda first: first.detach(),
 }
 
 
@@ -210,3 +210,40 @@ def test_rounded_messages_agree_and_resume():
         return fused.equal(run(rank, pause=7))
 
     assert all(on_ranks(2, job))
+
+
+@pytest.mark.parametrize("view", [torch.detach, torch.t, lambda v: v[-1], lambda v: v[:, 2]])
+def test_parameters_with_a_common_entry_are_refused(view):
+    v = torch.ones(4, 6)
+    with pytest.raises(vr.UsageError, match="share their memory"):
+        vr.torch_optimizer("gd", map(torch.nn.Parameter, [v, view(v)]), {"lr": 0.1})
+
+
+def test_parameters_may_interleave():
+    v = torch.ones(4, 6)
+    halves = list(map(torch.nn.Parameter, v.chunk(2, dim=1)))
+    opt = vr.torch_optimizer("gd", halves, {"lr": 0.5})
+    sum(halves).sum().backward()
+    opt.step()
+    assert (v == 0.5).all()
+
+
+@pytest.mark.parametrize("is_fused", [False, True])
+def test_a_longer_overlap_takes_no_more_vectors(is_fused):
+    def count_vectors(tau):
+        buffers.np, buffers.LEAST_ENTRIES = Mock(wraps=np, uint8=np.uint8), 100
+        buffers.spare = collections.deque()
+        x = torch.ones(100, requires_grad=True)
+        x.grad = torch.randn(100)
+        opt = vr.torch_optimizer("streaming_diloco", [x], {"lr": 0.01, "H": 16, "tau": tau, "parts": 1})
+        for _ in range(48):
+            opt.step()
+        return buffers.np.empty.call_count
+
+    def job(rank):
+        if is_fused:
+            fuse_uncompiled()
+        return count_vectors(2), count_vectors(14)
+
+    ((short, long),) = on_ranks(1, job)
+    assert short == long

@@ -11,13 +11,13 @@ from dataclasses import dataclass
 from functools import cache
 from typing import cast
 
-import numba
 import numpy as np
 import torch
 from numba.extending import register_jitable
 from torch import Tensor
 
 from verify_rates._training.parameters import PerGroup, Piece, Reader
+from verify_rates.solvers._kernels.kernel_cache import kept
 
 FORMULAS = {
     "add": "{0} + {1}",
@@ -99,14 +99,14 @@ class Loop:
         rows = [[c.numbers[k] if isinstance(c, PerGroup) else c for c in self._numbers] for k in range(groups)]
         numbers = torch.tensor(rows, dtype=self.dtype, device="cpu").numpy()
         readers = [_array_reader(cast("Tensor | Reader", vector.source)) for vector in self.vectors]
-        return lambda piece: loop(numbers[piece.group], *(read(piece) for read in readers))
+        return lambda piece: loop(numbers[piece.group], *[read(piece) for read in readers])
 
 
 def _array_reader(source: Tensor | Reader) -> Callable[[Piece], np.ndarray]:
     if isinstance(source, Tensor):
         array = source.contiguous().numpy()
         return lambda piece: array[piece.in_vector]
-    return lambda piece: source(piece).numpy()
+    return lambda piece: source(piece).numpy().ravel()
 
 
 @register_jitable
@@ -121,6 +121,6 @@ def _hashed(bits: np.unsignedinteger, place: int) -> np.uint32:
 @cache
 def _compiled(code: str, dtype: torch.dtype) -> Callable[..., tuple[int, ...]]:
     real, bits = (np.float64, np.uint64) if dtype == torch.float64 else (np.float32, np.uint32)
-    scope = {"np": np, "real": real, "bits": bits, "hashed": _hashed}
+    scope = {"__name__": __name__, "np": np, "real": real, "bits": bits, "hashed": _hashed}
     exec(code, scope)
-    return numba.njit(scope["loop"], nogil=True, error_model="numpy")
+    return kept(error_model="numpy")(scope["loop"])
