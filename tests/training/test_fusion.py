@@ -171,10 +171,11 @@ def test_two_ranks_hold_only_their_state_and_one_message(name, fields):
         fuse_uncompiled()
         x = torch.ones(1000, requires_grad=True)
         opt = vr.torch_optimizer(name, [x], DILOCO | {"weight_decay": 0.1, "decoupled_weight_decay": True})
+        exchanges = opt._mailbox._exchanges
         for _ in range(9):
             x.grad = torch.randn_like(x) + rank
             opt.step()
-            opt._direct.gather_data(None)  # the average has then arrived
+            opt._mailbox.wait(lambda: all(one.is_complete for one in exchanges.values() if one.has_begun))
         return buffers.np.empty.call_count, x.detach()
 
     (count, x), (_, other) = on_ranks(2, job)

@@ -1,7 +1,10 @@
 """Messages in 16 or 8 bits: they lose no small update, take the bytes that are charged, and resume bit for bit."""
 
+import itertools
 import math
+import threading
 import warnings
+from types import SimpleNamespace
 from typing import NamedTuple
 
 import pytest
@@ -9,6 +12,7 @@ import torch
 from ranks import PATIENCE, fuse_uncompiled, on_ranks
 from shipped import shipped
 from trainable import question, through_a_file
+from waiting import wait_until
 
 import verify_rates as vr
 from verify_rates._training.exchange import collectives
@@ -249,3 +253,40 @@ def test_a_rank_does_not_wait_for_a_late_mean_of_weights():
         return own
 
     assert torch.equal(*on_ranks(2, job))
+
+
+@pytest.mark.parametrize(("round_trip", "megabytes"), [(0.001, 8), (0.024, 30)])
+def test_a_long_link_is_filled_before_any_answer_comes(round_trip, megabytes):
+    """At 10 Gbit/s, 24 ms hold 30 MB."""
+
+    def job(rank):
+        collectives.time = SimpleNamespace(monotonic=itertools.count(step=round_trip).__next__)
+        direct, v = collectives.Direct(Mailbox(PATIENCE)), torch.ones(10**7)
+        direct.fit_window(v.nbytes)
+        if rank == 0:
+            wait = direct.total(v)
+            wait_until(lambda: direct.bytes_sent > 1e6 * (megabytes - 2))
+            assert direct.bytes_sent < 1e6 * (megabytes + 1)
+        torch.distributed.barrier()
+        assert ((direct.total(v) if rank else wait)() == 2).all()
+        return [sum(len(frame) for frame, _ in list(posted)) for posted in direct.mailbox.channels[1 - rank]._posted]
+
+    for posted in on_ranks(2, job):
+        assert min(posted) > 1e6 * (megabytes - 3)
+
+
+def test_messages_pass_while_a_sum_is_rounded():
+    def job(rank):
+        direct, has_passed = collectives.Direct(Mailbox(PATIENCE)), threading.Event()
+
+        class Slow(Rounding):
+            def decode(self, *arguments):
+                assert has_passed.wait(PATIENCE / 10)
+                return super().decode(*arguments)
+
+        wait = direct.total(torch.ones(3), Slow())
+        assert direct.gather_data(rank) == [0, 1] and not wait.has_arrived()
+        has_passed.set()
+        return wait().tolist()
+
+    assert on_ranks(2, job) == 2 * [[2, 2, 2]]

@@ -30,7 +30,7 @@ from torch import Tensor
 
 FRAME_BYTES = 2**18
 EXACT_SIZES = (2**8, 2**10, 2**12, 2**14, 2**16, FRAME_BYTES)  # only the smallest is ever padded
-POSTED_FRAMES = 96  # so many can be under way in a round trip: 24 MiB, which is more than TCP's usual window
+POSTED_FRAMES = 96  # at least so many can be under way in a round trip
 LONG_FRAME_BYTES, POSTED_LONG_FRAMES = 2**21, 8
 LONG_MESSAGE_BYTES = 10**6
 FOREVER = timedelta(days=365)  # a pause of all ranks is no fault, so the mailbox keeps the time and gloo does not
@@ -56,6 +56,7 @@ class Channel:
         self.peer = peer
         self.silence = 0.0  # seconds of waiting since its last frame
         self.bytes_sent = 0
+        self.window_bytes = 0  # that the peer may send in a round trip, if the usual receives hold less
         self.last_frame = time.monotonic()  # when one has come or left
         self.has_ended = False  # the peer has closed it, and all its messages are here
         self._is_closed = False
@@ -110,15 +111,21 @@ class Channel:
                 self.last_frame = time.monotonic()
 
     def _read(self) -> None:
-        for tag, size in enumerate(self._sizes):
-            for _ in range(POSTED_LONG_FRAMES if size == LONG_FRAME_BYTES else POSTED_FRAMES):
-                self._post(tag)
         try:
             while not self.has_ended:
+                self._fill_window()
                 self._read_message()
         except ConnectionError:
             self._lose(self.peer)
         self._posted.clear()
+
+    def _fill_window(self) -> None:
+        for tag, size in enumerate(self._sizes):
+            least = POSTED_LONG_FRAMES if size == LONG_FRAME_BYTES else POSTED_FRAMES
+            # A message just short of FRAME_BYTES takes up to four frames of each smaller size.
+            wanted = max(least, self.window_bytes // max(size, FRAME_BYTES // 4))
+            for _ in range(wanted - len(self._posted[tag])):
+                self._post(tag)
 
     def _read_message(self) -> None:
         first = self._receive(0)

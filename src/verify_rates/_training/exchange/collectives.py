@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
@@ -15,10 +16,12 @@ from torch import Tensor
 from verify_rates._training.exchange.channel import FOREVER, LONG_FRAME_BYTES, NOTHING
 from verify_rates._training.exchange.mailbox import Mailbox, Messages, as_bytes, text_bytes, text_of
 from verify_rates._training.exchange.rounding import EXACT, Rounding
+from verify_rates.theory._timeline.transports import FASTEST_LINK
 
 POLL_SECONDS = 1e-3  # PyTorch's collectives do not wake the mailbox
 PIECE = 250_000  # entries that are rounded at once; in 8 bits they fit one frame
-WINDOW_BYTES = 2**23  # of a sum may be on their way to one rank: 1 Gbit/s at a latency of 60 ms
+WINDOW_BYTES = 2**23  # of a sum may be on their way to one rank, unless the link holds more
+TIMED_ROUND_TRIPS = 3  # the shortest owes least to a busy rank
 
 Result = TypeVar("Result")
 
@@ -29,6 +32,26 @@ class Direct:
     def __init__(self, mailbox: Mailbox) -> None:
         self.mailbox = mailbox
         self.rank, self.n, self.others = mailbox.rank, mailbox.n, mailbox.others
+        self.window_bytes = WINDOW_BYTES
+
+    def fit_window(self, vector_bytes: int) -> None:
+        """Let as many bytes be under way as a round trip can hold.  A short link then takes no more memory."""
+        # A rank gets one part of the vector and one of the sum.  Scales, and frames that are not full, add a little.
+        most = math.ceil(1.1 * 2 * vector_bytes / self.n)
+        if not self.others or most <= WINDOW_BYTES:
+            return
+        seconds = min(self._time_round_trip() for _ in range(TIMED_ROUND_TRIPS))
+        on_link = math.ceil(FASTEST_LINK / 8 * seconds / len(self.others))
+        self.window_bytes = max(WINDOW_BYTES, min(most, on_link))
+        for channel in self.mailbox.channels.values():
+            channel.window_bytes = self.window_bytes
+
+    def _time_round_trip(self) -> float:
+        """The others begin their second gather only once they have this rank's first message."""
+        began = time.monotonic()
+        for _ in range(2):
+            self.gather(NOTHING)()
+        return time.monotonic() - began
 
     @property
     def bytes_sent(self) -> float:
@@ -61,17 +84,17 @@ class Direct:
 
     def total(self, v: Tensor, rounding: Rounding = EXACT) -> Callable[[], Tensor]:
         """The sum of a vector, which is overwritten.  All ranks get the same bits."""
-        return Sum(self.mailbox, v, rounding) if self.others else lambda: v
+        return Sum(self.mailbox, v, rounding, self.window_bytes) if self.others else lambda: v
 
 
 class Sum:
-    """Rank j adds up part j of a vector, and returns it to all.  The reading threads do that in place.
+    """Rank j adds up part j of a vector, and returns it to all.  The mailbox's threads do that in place.
 
     Each piece that arrives lets a later one leave, so a rank that lags holds only a few of the others' pieces.
     Two ranks both add up everything: a whole vector is as many bytes as two halves, and saves a latency.
     """
 
-    def __init__(self, mailbox: Mailbox, v: Tensor, rounding: Rounding) -> None:
+    def __init__(self, mailbox: Mailbox, v: Tensor, rounding: Rounding, window_bytes: int) -> None:
         self.mailbox = mailbox
         self.rounding = rounding
         self.host, self.device = v.cpu(), v.device
@@ -83,9 +106,10 @@ class Sum:
         places = range(count)
         self.terms = [mailbox.reserve(mailbox.others, partial(self._add, k)) for k in places]
         self.sums = [] if self.is_pair else [mailbox.reserve(mailbox.others, partial(self._copy, k)) for k in places]
-        self.window = WINDOW_BYTES // (longest * (rounding.dtype or v.dtype).itemsize)
-        for k in places[: self.window]:
-            self._send_terms(k)
+        self.window = window_bytes // (longest * (rounding.dtype or v.dtype).itemsize)
+        self._send_terms(0)
+        for k in places[1 : self.window]:
+            mailbox.jobs.put(partial(self._send_terms, k))
 
     def __call__(self) -> Tensor:
         for exchange in self.terms + self.sums:

@@ -11,6 +11,8 @@ from __future__ import annotations
 
 import atexit
 import enum
+import os
+import queue
 import sys
 import threading
 import time
@@ -19,6 +21,7 @@ import weakref
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from typing import NamedTuple, cast
 
 import torch
@@ -28,6 +31,7 @@ from torch import Tensor
 from verify_rates._training.exchange.channel import NOTHING, Channel, Header
 from verify_rates._training.exchange.connection import connect, disconnect
 
+MOST_ADDERS = 4  # threads that round and add up; they leave half of the cores to the training
 HEARTBEATS = 10  # within one timeout
 POLL_SECONDS = 0.1
 LONGEST_TICK = 1.0  # seconds; after a longer one this process itself was suspended, and cannot blame the others
@@ -68,7 +72,7 @@ class Label(NamedTuple):
 
 @dataclass(eq=False)
 class Exchange:
-    """``use`` takes the messages as soon as all are there, in the thread that brings the last one."""
+    """``use`` takes the messages as soon as all are there, in a thread of the mailbox and outside its lock."""
 
     number: int = -1  # until this rank reserves it
     sources: Sequence[int] = ()
@@ -78,8 +82,12 @@ class Exchange:
     has_begun: bool = False
 
     @property
-    def is_complete(self) -> bool:
+    def has_all_messages(self) -> bool:
         return self.has_begun and all(source in self.labels for source in self.sources)
+
+    @property
+    def is_complete(self) -> bool:
+        return self.has_all_messages and not self.use
 
 
 def text_bytes(text: str) -> Tensor:
@@ -113,6 +121,10 @@ class Mailbox:
             self.channels = {peer: Channel(group, peer, self._deliver, self._lose) for peer in self.others}
             atexit.register(self._at_exit)
         self._threads = [thread for channel in self.channels.values() for thread in channel.threads]
+        self.jobs: queue.SimpleQueue[Callable[[], None] | None] = queue.SimpleQueue()  # None ends all adders
+        if self.others:
+            adders = min(MOST_ADDERS, max(1, (os.cpu_count() or 1) // 2))
+            self._threads += [threading.Thread(target=self._do_jobs, daemon=True) for _ in range(adders)]
         for thread in self._threads:
             thread.start()
 
@@ -178,12 +190,25 @@ class Mailbox:
     def _advance(self, exchange: Exchange) -> None:
         if len(set(exchange.labels.values())) > 1:
             self.fail(_disagreement(exchange.labels))
-        elif exchange.use and exchange.is_complete:
-            try:
-                exchange.use(exchange.messages)
-            except (RuntimeError, MemoryError) as error:  # it would end the reading thread unseen
-                self.fail(f"rank {self.rank} has failed to add up an average: {error}")
+        elif exchange.use and exchange.has_all_messages and not self.is_closed:
+            self.jobs.put(partial(self._use, exchange))
+
+    def _use(self, exchange: Exchange) -> None:
+        assert exchange.use
+        exchange.use(exchange.messages)
+        with self._changed:
             exchange.use, exchange.messages = None, {}
+            self._changed.notify_all()
+
+    def _do_jobs(self) -> None:
+        while job := self.jobs.get():
+            try:
+                if not self.is_closed:
+                    job()
+            except Exception as error:  # it would end this thread unseen, and all ranks would wait for ever
+                self.fail(f"rank {self.rank} has failed to add up an average: {error}")
+            del job  # it holds a whole vector
+        self.jobs.put(None)
 
     # --- faults ---
 
@@ -239,6 +264,7 @@ class Mailbox:
         with self._changed:
             if not self.is_closed:
                 self.is_closed = True
+                self.jobs.put(None)
                 for channel in self.channels.values():
                     channel.close()
 
