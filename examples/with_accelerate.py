@@ -18,6 +18,11 @@ import torch
 class Accelerator(accelerate.Accelerator):
     """It leaves out DDP, saves the averaged model, and keeps a state for each rank."""
 
+    @property
+    def dispatch_batches(self):
+        """Unless you ask for it, rank 0 does not read a stream for all ranks and send them every batch."""
+        return bool(self.dataloader_config.dispatch_batches)
+
     def prepare_model(self, model, device_placement=None, evaluation_mode=False):
         # This mode keeps the placement, autocast and compilation, and leaves out only the wrapper.
         return super().prepare_model(model, device_placement, evaluation_mode=True)

@@ -156,12 +156,96 @@ def faults_of(framework, folder):
     return [f"{framework.__name__}: {name}" for name, holds in checks.items() if not holds]
 
 
+def fit_line(epochs, callbacks=(), path=None, stock=False, overflows=False, **options):
+    """Return the weights of a linear model.  Its ranks have different losses, and its rounds end within an epoch."""
+    import lightning
+
+    class Module(lightning.LightningModule):
+        def training_step(self, batch, index):
+            factor = torch.inf if overflows and index == self.global_rank == 1 else 1
+            return factor * (self.net(batch) - batch).square().sum()
+
+        def validation_step(self, batch):
+            self.log("loss", self.training_step(batch, 0))
+
+        def configure_optimizers(self):
+            if stock:
+                return torch.optim.SGD(self.parameters(), 0.01)
+            return vr.torch_optimizer("local_sgd", self.parameters(), {"lr": 0.01, "H": 4})
+
+    torch.manual_seed(0)
+    module, loader = Module(), DataLoader(torch.randn(12, 4), 2)
+    module.net = torch.nn.Linear(4, 4)
+    strategy = "ddp" if stock else runpy.run_path(EXAMPLES / "with_lightning.py")["Strategy"]()
+    options |= {"logger": False, "enable_progress_bar": False, "enable_model_summary": False, "max_epochs": epochs}
+    options |= {"callbacks": list(callbacks), "enable_checkpointing": bool(callbacks)}
+    trainer = lightning.Trainer(accelerator="cpu", num_nodes=2, strategy=strategy, **options)
+    trainer.fit(module, loader, loader, ckpt_path=path)
+    return weights(module)
+
+
+def check_lightnings_options(folder):
+    from lightning.pytorch import callbacks, plugins
+
+    def with_ema(name):
+        saving = callbacks.ModelCheckpoint(folder / name, "{loss:.5f}", monitor="loss", save_last="link")
+        return callbacks.EMAWeightAveraging(decay=0.5), saving
+
+    whole, of_ranks = fit_line(3, with_ema("whole")), [None, None]
+    dist.all_gather_object(of_ranks, whole)
+    assert torch.equal(*of_ranks) and not whole.allclose(fit_line(3))
+    fit_line(2, with_ema("broken"))
+    best, own = sorted((folder / "broken").glob("loss*"))
+    assert own.name == f"{best.name}.rank1"
+    for path in (best, folder / "broken/last.ckpt"):
+        assert fit_line(3, with_ema(path.stem), path).equal(whole)
+
+    def clipped(scales, **options):
+        precision = plugins.MixedPrecision("bf16-mixed", "cpu")
+        precision.scaler = torch.amp.GradScaler("cpu") if scales else None
+        return fit_line(1, plugins=precision, gradient_clip_val=1.0, use_distributed_sampler=False, **options)
+
+    for scales in (False, True):
+        torch.testing.assert_close(clipped(scales), clipped(scales, stock=True))
+    assert clipped(scales=True, overflows=True).isfinite().all()
+
+    for refused in (callbacks.StochasticWeightAveraging(0.1), callbacks.LearningRateFinder()):
+        with pytest.raises(vr.UsageError, match=type(refused).__name__):
+            fit_line(1, [refused], default_root_dir=folder)
+
+
+def check_hugging_faces_options(folder):
+    import transformers
+
+    class Stream(torch.utils.data.IterableDataset):
+        def __iter__(self):
+            return iter(DATA)
+
+    def train(**options):
+        args = transformers.TrainingArguments(str(folder), use_cpu=True, max_steps=4, save_strategy="no", **options)
+        run, adapter = Run(), runpy.run_path(EXAMPLES / "with_trainer.py")["Trainer"]
+        adapter(run.model, args, train_dataset=Stream(), optimizers=run.optimisers()).train()
+        return run.collectives
+
+    assert len(set(train(per_device_train_batch_size=BATCH)[1:])) == 1
+    for option in ("enable_jit_checkpoint", "auto_find_batch_size"):
+        with pytest.raises(vr.UsageError, match=option):
+            train(**{option: True})
+
+    loader = runpy.run_path(EXAMPLES / "with_accelerate.py")["Accelerator"](cpu=True).prepare(DataLoader(Stream()))
+    before = dist.group.WORLD._get_sequence_number_for_group()
+    assert sum(1 for _ in loader) == len(DATA) // 2
+    assert dist.group.WORLD._get_sequence_number_for_group() <= before + 1
+
+
 def test_the_three_adapters(tmp_path):
     """They share one launch, since importing the frameworks takes most of the time."""
 
     def job(rank):
         os.environ.update(RANK=str(rank), GROUP_RANK=str(rank), WORLD_SIZE="2", LOCAL_RANK="0", LOCAL_WORLD_SIZE="1")
         os.environ.update(MASTER_ADDR="127.0.0.1", MASTER_PORT="0", OMP_NUM_THREADS="1", HF_HUB_OFFLINE="1")
+        check_hugging_faces_options(tmp_path)
+        check_lightnings_options(tmp_path)
         frameworks = with_trainer, with_accelerate, with_lightning
         return [fault for framework in frameworks for fault in faults_of(framework, tmp_path / framework.__name__)]
 
