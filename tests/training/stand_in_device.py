@@ -6,6 +6,7 @@ what CUDA or MPS refuses.  ``meter`` counts what would stall a real GPU.
 
 import re
 import sys
+import weakref
 from collections import Counter
 from functools import cache, partial
 from pathlib import Path
@@ -25,9 +26,16 @@ TAKE_HOST_INDICES = {"index", "_index_put_impl_"}
 
 
 class Meter:
+    def __init__(self):
+        self.storages = weakref.WeakSet()
+
     def reset(self):
         self.waits = Counter()  # of the host for the device, by the line that causes them; a blocking copy is one
-        self.to_host = self.to_device = 0  # bytes
+        self.to_host = self.to_device = self.peak = 0  # bytes
+
+    def hold(self, storage):
+        self.storages.add(storage)
+        self.peak = max(self.peak, sum({one.data_ptr(): one.nbytes() for one in self.storages}.values()))
 
     def wait(self):
         frame = sys._getframe()
@@ -75,6 +83,7 @@ def _on_device(host, tensor=None):
     memory = host.untyped_storage()
     storage = torch._C._construct_storage_from_data_pointer(memory.data_ptr(), DEVICE, memory.nbytes())
     storage.host = memory
+    meter.hold(storage)
     tensor = torch._C._acc.create_empty_tensor((0,), host.dtype) if tensor is None else tensor
     layout = host.storage_offset(), host.shape, host.stride()
     aten.set_.source_Storage_storage_offset.redispatch(ON_CPU, tensor, storage, *layout)

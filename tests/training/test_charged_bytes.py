@@ -83,8 +83,8 @@ def test_a_comparison_counts_a_warm_up_on_the_same_exchange():
 
 
 @pytest.mark.exhaustive(in_ci=["3-0.2-8"])
-@pytest.mark.parametrize(("n", "megabits", "bits"), [(2, 1, 32), (3, 0.5, 16), (3, 0.2, 8), (2, 0.08, 4)])
-def test_the_printed_line_exchanges_within_the_advised_round(n, megabits, bits):
+@pytest.mark.parametrize(("n", "megabits", "bits"), [(2, 1, 8), (3, 0.2, 8), (2, 0.08, 8)])
+def test_the_printed_line_exchanges_within_the_advised_delay(n, megabits, bits):
     compute, bandwidth = 0.3, 1e6 * megabits
     plan = vr.plan(n=n, latency=0, bandwidth=bandwidth, size=f"{D}:fp32", compute=compute)
     advice, line = plan.utilisation.advice, str(plan).partition("and use:")[2].strip()
@@ -96,4 +96,4 @@ def test_the_printed_line_exchanges_within_the_advised_round(n, megabits, bits):
         return advice.batches * bytes_per_step(optimizer, model.weight, advice.batches)
 
     seconds = 8 * max(on_ranks(n, job)) / bandwidth
-    assert advice.bits == bits and advice.seconds - compute < seconds <= advice.seconds
+    assert advice.bits == bits and advice.delay - 1 < seconds / compute <= advice.delay

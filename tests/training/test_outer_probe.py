@@ -7,7 +7,8 @@ import pytest
 import verify_rates as vr
 from verify_rates._training.probes import LONGEST_ROUND, stable_outer_step
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._planning.next_step import _round_settings
+from verify_rates.theory._planning.advice import Advice, Way, with_whole_round
+from verify_rates.theory._planning.next_step import _diloco
 
 pytestmark = pytest.mark.slow
 
@@ -26,8 +27,10 @@ def test_co2_is_stable_where_its_claim_says(alpha, beta):
 @pytest.mark.parametrize("overlaps", [False, True])
 @pytest.mark.parametrize("gamma", [1e-5, 0.1])
 def test_no_plan_draws_the_warning(gamma, overlaps):
-    for H in range(1, LONGEST_ROUND + 2):
-        assert advice("diloco", gamma=gamma, **_round_settings(H, overlaps)) is None, H
+    for batches in range(1, LONGEST_ROUND // (1 + overlaps) + 2):
+        H = with_whole_round(Way(8, overlaps, batches), accumulate=1).batches
+        method, hyper = _diloco(Advice(H, 1.0, 8, overlaps, 1.0, 1.0, delay=batches), H)
+        assert advice(method, gamma=gamma, **hyper) is None, hyper
 
 
 def test_a_users_step_with_its_own_names():

@@ -62,3 +62,26 @@ def test_a_long_product_is_taken_in_pieces(monkeypatch):
     contraction = operations.Contraction()
     contraction.record(torch.tensor([3.0, 0.0, 4.0]), torch.tensor([0.0, 0.0, 4.0]))
     assert contraction.least == 16 / 25
+
+
+@pytest.mark.parametrize(("megabits", "dtype"), [(1000, "float32"), (1, "bfloat16"), (0.02, "float32")])
+def test_a_plan_states_the_peak_memory_of_its_line(megabits, dtype):
+    plan = vr.plan(n=2, latency=0, bandwidth=1e6 * megabits, size=f"10000:{dtype}", compute=1)
+    line, H = plan.next_step.optimizer, plan.utilisation.advice.batches
+
+    def job(rank):
+        from stand_in_device import DEVICE, meter
+
+        def draw():
+            return torch.randn(5000, dtype=getattr(torch, dtype)).to(DEVICE)
+
+        model = torch.nn.ParameterList([draw(), draw()])
+        for tensor in model:
+            tensor.grad = draw()
+        opt = eval(line, {"vr": vr, "torch": torch, "model": model, "lr": 1e-3})
+        for _ in range(2 * H + 1):
+            opt.step()
+        opt.finish()
+        return meter.peak
+
+    assert max(on_ranks(2, job)) == pytest.approx(plan.next_step.memory, rel=0.01)

@@ -81,6 +81,7 @@ def test_most_of_the_catalogue_trains():
     ("name", "options"),
     [
         ("co2", {"n": 2}),
+        ("streaming_diloco", {"n": 2, "parts": 1}),
         ("co2", {"n": 3, "collective": "gloo"}),
         ("dd_ef_sgd", {"n": 3, "collective": "gloo"}),
         ("ef_sgd", {"n": 2, "collective": "gloo", "compressor": "hard_threshold:0.03"}),

@@ -1,18 +1,19 @@
 """How often to exchange, in how many bits, and with overlap or not.  The advice rests on the network alone.
 
-Rare exchanges, short numbers and overlap all keep the workers busy, and each may cost steps.  So the advice is the
-mildest way that keeps them busy with rounds of at most ``LONGEST_ROUND`` batches: waiting comes before overlap, and
-more bits before fewer, with 4 bits last.  If every way needs longer rounds, it is the mildest of the quickest ones.
+On a fast link, a few local steps make up for the wait, and plain averaging does best.  On any other, the workers go on
+for the tau steps that an average travels, and then mix it into their weights.  A round has max(16, 2 tau) steps.
+docs/reference/planner.md has the runs on which this rests.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
-LONGEST_ROUND = 32  # batches
+SHORT_ROUND = 8  # with fewer local steps, the outer momentum and Adam's together are unstable on a parabola
+LEAST_OVERLAPPED_ROUND = 16  # local steps
+LONGEST_ROUND = 32  # batches, if the workers wait; beyond it fewer bits are preferred
 NEARLY = 1.25  # times the shortest round; a harsher way must gain more than this
-FEW_BITS = 4
 
 
 @dataclass(frozen=True)
@@ -32,6 +33,7 @@ class Advice:
     ----------
     batches, seconds : between two exchanges.
     share, plain_share : of the time spent computing; the second if workers wait for a whole vector after every batch.
+    delay : the batches that a worker computes while an average travels.
     """
 
     batches: int
@@ -40,6 +42,7 @@ class Advice:
     overlaps: bool
     share: float
     plain_share: float
+    delay: int = 0
 
 
 @dataclass(frozen=True)
@@ -68,20 +71,26 @@ class Reordering:
     advised_bits: int
 
 
-def mildest(ways: Sequence[Way]) -> Way | None:
+def choose_way(ways: Sequence[Way], accumulate: int = 1) -> Way | None:
     """The one that is advised, of ways that have just enough batches to keep the workers busy.
 
-    >>> mildest([Way(16, False, 305), Way(16, True, 34), Way(8, True, 18), Way(4, True, 10)])
+    >>> choose_way([Way(16, False, 305), Way(16, True, 34), Way(8, True, 18)])
     Way(bits=8, overlaps=True, batches=18)
-    >>> mildest([Way(16, True, 110), Way(8, True, 105), Way(4, True, 100)]).bits  # the latency decides
+    >>> choose_way([Way(16, True, 110), Way(8, True, 105)]).bits  # the latency decides
     16
+    >>> choose_way([Way(32, False, 12), Way(16, False, 6), Way(16, True, 1)])
+    Way(bits=16, overlaps=False, batches=6)
     """
-    if not ways:
+    brief_waits = [way for way in ways if not way.overlaps and way.batches < SHORT_ROUND * accumulate]
+    candidates = brief_waits or [way for way in ways if way.overlaps] or ways
+    if not candidates:
         return None
-    shortest = min(way.batches for way in ways)
-    longest = max(LONGEST_ROUND, NEARLY * shortest)
-    return min((way for way in ways if way.batches <= longest), key=_harshness)
+    longest = NEARLY * min(way.batches for way in candidates)
+    if not candidates[0].overlaps:
+        longest = max(longest, LONGEST_ROUND)
+    return max((way for way in candidates if way.batches <= longest), key=lambda way: way.bits)
 
 
-def _harshness(way: Way) -> tuple[bool, bool, int]:
-    return way.bits <= FEW_BITS, way.overlaps, -way.bits
+def with_whole_round(way: Way, accumulate: int) -> Way:
+    """Lengthen the round, so that an overlapped average arrives within its first half."""
+    return replace(way, batches=max(LEAST_OVERLAPPED_ROUND * accumulate, 2 * way.batches)) if way.overlaps else way

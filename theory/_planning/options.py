@@ -379,17 +379,11 @@ class Decision(Told):
             if warning := " ".join(map(str.strip, self._warning(subject, "a harder problem", Option._in_words))):
                 yield warning
         yield f"{UNKNOWN_STEPS}, so test the advice in a short training run."
-        yield from self._on_overlap()
+        if self.next_step:
+            yield from self.next_step.caveats
         if self._shows_methods:
             yield from self._at_the_edge()
         yield from self._notes()
-
-    def _on_overlap(self) -> Iterator[str]:
-        advice = self.utilisation and self.utilisation.advice
-        if advice and advice.overlaps:
-            pairs = " or ".join(map(_outer_step, OUTER_IF_LATE))
-            usual = _outer_step(USUAL_OUTER)
-            yield f"With overlap, DiLoCo's outer learning rate/momentum {usual} can diverge; try {pairs}."
 
     def _notes(self) -> Iterator[str]:
         minor = [TOP_K_VALUES.format(self._bits), PLACES_ARE_WORKERS]

@@ -24,13 +24,14 @@ from verify_rates._support import views
 from verify_rates._support.screen import COLUMNS, Table, paragraphs, wrapped
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.theory._notation import units
-from verify_rates.theory._planning.advice import Advice, Reordering, Stage, Way, mildest
+from verify_rates.theory._planning.advice import Advice, Reordering, Stage, Way, choose_way, with_whole_round
 from verify_rates.theory._planning.layout import _rounded, duration
 from verify_rates.theory._planning.rows import AVERAGING, ROUNDED, Compression, _diloco
 from verify_rates.theory._planning.step_times import Network
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._timeline.exchange import table, workers_of_a_region
 from verify_rates.theory._timeline.transports import DIRECT, TRANSPORTS
+from verify_rates.theory._timeline.wire_formats import WIRE_DTYPES, wire_bits
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -109,7 +110,7 @@ class Utilisation:
         is_gain = percent(advice.plain_share) != percent(advice.share)
         yield f"Workers then compute {percent(advice.share)} of the time{plain * is_gain}."
         if not advice.overlaps and advice.batches > 1 and any(way.overlaps for way in self.ways):
-            yield "Overlap would save the wait, but we avoid it, since late updates can make training unstable."
+            yield "Overlap would save the wait, but we avoid it, since late updates need longer rounds."
         if self.reordering:
             yield _gain_in_words(self.reordering)
 
@@ -201,15 +202,18 @@ def utilisation(
     )
     if network.in_training is not network:
         messages = _messages(network.in_training)
-    ways = _ways(messages, may_overlap, least_batches)
+    ways = _ways(network.in_training, messages, may_overlap, least_batches)
     shares = Utilisation(tuple(lengths), exchanges, scope=_scope(network, places), ways=ways)
-    if (way := mildest(ways)) is None:
+    if (shortest := choose_way(ways, least_batches)) is None:
         return shares
+    way = with_whole_round(shortest, least_batches)
     plain = Way(network.bits, False, 1)
     changes = dict.fromkeys([plain, replace(plain, batches=way.batches), replace(way, overlaps=False), way])
     seconds = {one: _seconds(*messages[f"{one.bits} bits"], one.overlaps, one.batches) for one in changes}
     stages = tuple(Stage(one, min(1.0, network.compute / step)) for one, step in seconds.items())
     advice = Advice(way.batches, way.batches * seconds[way], way.bits, way.overlaps, stages[-1].share, stages[0].share)
+    if way.overlaps:
+        advice = replace(advice, delay=shortest.batches)
     reordering = _reordering(network, places, way, least_batches)
     return replace(shares, advice=advice, stages=stages, reordering=reordering)
 
@@ -223,17 +227,18 @@ def _messages(network: Network) -> dict[str, Carried]:
     return messages | {str(one): (network, one) for one in (*shorter, Compression.TOP_K)}
 
 
-def _ways(messages: dict[str, Carried], may_overlap: bool, least: int) -> tuple[Way, ...]:
-    """Their batches are multiples of ``least``.  Top-k is left out, as its cost in steps depends most on the model."""
-    ways: list[Way] = []
-    for message, carried in messages.items():
-        if message == Compression.TOP_K:
-            continue
+def _ways(network: Network, messages: dict[str, Carried], may_overlap: bool, least: int) -> tuple[Way, ...]:
+    """For the formats of ``wire_dtype``, with multiples of ``least`` batches.
+
+    A quantiser takes twice the memory and 8 times the CPU time, and the steps that top-k costs depend on the model.
+    """
+    formats = {wire_bits(bits, network.collective) for bits in WIRE_DTYPES if bits < network.bits}
+    ways = []
+    for bits in sorted({network.bits, *formats}, reverse=True):
         for overlaps in (False, True) if may_overlap else (False,):
-            batches = _busy_from(*carried, overlaps, least)
-            # Among many workers, gathering 4 bits takes longer than an all-reduce in 8.
-            if batches and all(batches <= way.batches for way in ways if way.overlaps == overlaps):
-                ways.append(Way(int(message.removesuffix(" bits")), overlaps, batches))
+            batches = _busy_from(*messages[f"{bits} bits"], overlaps, least)
+            if batches:
+                ways.append(Way(bits, overlaps, batches))
     return tuple(ways)
 
 

@@ -72,13 +72,19 @@ def _intervals(axes: Axes, shares: Utilisation, advice: Advice) -> None:
     for way in shares.ways:
         if way.overlaps == advice.overlaps:
             is_advised = way.bits == advice.bits
-            number = in_batches(way.batches) + f"\n({duration(advice.seconds)})" * is_advised
+            number = in_batches(way.batches)
+            if is_advised:
+                number += f"\n({duration(advice.seconds * way.batches / advice.batches)})"
             bars.append(_Bar(_sent(way), way.batches, number, ADVISED if is_advised else OTHER))
     if shares.reordering:
         way = shares.reordering.way
         bars.append(_Bar(f"reordered ring,\n{_sent(way)}", way.batches, in_batches(way.batches), REORDERED))
-    _draw(axes, bars, "Shortest interval\nthat keeps the workers busy")
-    axes.set(xlim=(0, ROOM_FOR_INTERVALS * max(bar.length for bar in bars)), xlabel="batches between two exchanges")
+    if advice.overlaps:
+        title, label = "How long\nan average travels", "batches computed meanwhile"
+    else:
+        title, label = "Shortest interval\nthat keeps the workers busy", "batches between two exchanges"
+    _draw(axes, bars, title)
+    axes.set(xlim=(0, ROOM_FOR_INTERVALS * max(bar.length for bar in bars)), xlabel=label)
     axes.xaxis.set_major_locator(MaxNLocator(4, integer=True, steps=[1, 2, 5, 10]))
     axes.xaxis.set_major_formatter(StrMethodFormatter("{x:,.0f}"))
 

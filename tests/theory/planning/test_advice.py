@@ -107,11 +107,11 @@ def shares(latency, bandwidth, **more):
     [
         ("10us", "800Gbit/s", "Exchange updates after every batch (2.71 s), in 16 bits, and wait for them to arrive."),
         ("1ms", "100Gbit/s", "Exchange updates every 7 batches (19.2 s), in 16 bits, and wait for them to arrive."),
-        ("80ms", "2Gbit/s", "Exchange updates every 18 batches (45 s), in 8 bits, and keep computing meanwhile."),
+        ("80ms", "2Gbit/s", "Exchange updates every 36 batches (90 s), in 8 bits, and keep computing meanwhile."),
         (
             "80ms",
             "100Mbit/s",
-            "Exchange updates every 347 batches (14.5 min), in 8 bits, and keep computing meanwhile.",
+            "Exchange updates every 694 batches (28.9 min), in 8 bits, and keep computing meanwhile.",
         ),
     ],
 )
@@ -127,11 +127,11 @@ def test_advice_to_wait_gives_its_reason_and_its_collective():
 
 
 @pytest.mark.slow
-def test_the_advised_round_is_the_shortest_that_hides_the_link():
+def test_the_advised_delay_is_the_shortest_that_hides_the_link():
     """The direct collective sends 2 (n - 1)/n of the message, which has 8.25 bits a number, and has two latencies."""
     exchange = 1.5 * 7e9 * 8.25 / 2e9 + 2 * 0.08
     advice = shares("80ms", "2Gbit/s").advice
-    assert (advice.batches - 1) * 2.5 < exchange <= advice.batches * 2.5
+    assert (advice.delay - 1) * 2.5 < exchange <= advice.delay * 2.5 and advice.batches == 2 * advice.delay
     assert advice.share == pytest.approx(1)
     assert advice.plain_share == pytest.approx(2.5 / (2.5 + 1.5 * 56 + 2 * 0.08))
 
@@ -139,7 +139,7 @@ def test_the_advised_round_is_the_shortest_that_hides_the_link():
 @pytest.mark.slow
 def test_the_advice_obeys_the_question():
     assert not shares("80ms", "2Gbit/s", may_overlap=False).advice.overlaps
-    assert shares("80ms", "2Gbit/s", least_batches=16).advice.batches == 32
+    assert shares("80ms", "2Gbit/s", least_batches=16).advice.delay == 32
 
 
 def test_without_computing_there_is_no_advice():
@@ -167,7 +167,7 @@ def test_the_table_and_the_picture_need_no_proof(no_proofs, tmp_path):
     done = CliRunner().invoke(main, ["plan", *MODEL, *LINK, "--workers", "4", "--sigma2", "1", "--plot", str(picture)])
     assert done.exit_code == 0
     assert picture.stat().st_size
-    assert done.stdout.startswith("Exchange updates every 18 batches")
+    assert done.stdout.startswith("Exchange updates every 36 batches")
     assert "65 / 100 %" in done.stdout
 
 

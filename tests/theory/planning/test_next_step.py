@@ -59,15 +59,17 @@ def test_the_last_line_has_the_round_the_bits_and_the_price_of_the_first(compute
     batches, price, bits, meanwhile = re.match(HEADLINE, str(plan)).groups(default="1")
     method, hyper, options = run_last_line(str(plan))
     H, B, wire_bits = hyper.get("H", 1), asked.get("accumulate", 1), options.pop("wire_dtype", 32)
-    assert f"{H * B:,}" == batches and hyper.get("tau", 0) == (meanwhile == "keep")
-    assert options.get("compressor", f"rounded:{wire_bits}") == f"rounded:{bits}"
+    assert f"{H * B:,}" == batches and bool(hyper.get("tau")) == (meanwhile == "keep")
+    assert wire_bits == int(bits) and "compressor" not in options
 
     network = {name: asked[name] for name in ("n", "latency", "bandwidth")} | {"collective": "direct"} | options
     if asked.get("collective") == REGIONS:
         network["bandwidth"] = 1e9 * 7 / 16  # their link serves 16 pairs, and a worker's own one 7
-    one_long_step = hyper | {"H": 1} if H > 1 else hyper
+    stride = math.gcd(H, hyper.get("tau", 0))  # so many local steps are timed as one
+    short = hyper | {name: hyper[name] // stride for name in ("H", "tau") if name in hyper}
     size = ModelSize.of(350 * 10**6, wire_bits)
-    seconds = vr.timeline(method, one_long_step, compute=H * B * compute, size=size, **network).seconds_per_step
+    step = vr.timeline(method, short, compute=stride * B * compute, size=size, **network).seconds_per_step
+    seconds = step * H / stride
     assert seconds == pytest.approx(plan.utilisation.advice.seconds) and price == duration(seconds)
     assert math.isclose(seconds, H * B * compute, rel_tol=1e-9 if hyper.get("tau") else 0.1)
 
@@ -89,7 +91,7 @@ def test_regions_count_in_every_row_and_for_the_optimiser():
 def test_no_warning_is_cut_to_fit_a_screen():
     plan = vr.plan(**NETWORK)
     vars(plan)["notes"] = tuple(f"number {k}." for k in range(30))
-    assert all(words in str(plan) for words in (*plan.notes, "can diverge", "how many steps", "vr.torch_optimizer"))
+    assert all(words in str(plan) for words in (*plan.notes, "steps late", "how many steps", "vr.torch_optimizer"))
 
 
 def test_the_comparison_has_no_overlap_if_the_plan_forbids_it():
@@ -100,7 +102,7 @@ def test_the_comparison_has_no_overlap_if_the_plan_forbids_it():
 def test_the_next_step_keeps_the_users_gradient_accumulation():
     plan = vr.plan(**NETWORK, accumulate=4)
     assert "average 4 batches for each step" in str(plan)
-    assert all(words in plan.next_step.command for words in ("diloco(H=5,", "--accumulate 4"))
+    assert all(words in plan.next_step.command for words in ("diloco(H=16,tau=3,", "--accumulate 4"))
 
 
 def test_the_short_table_has_only_bits_that_save_time():
@@ -112,7 +114,7 @@ def test_a_place_that_is_named_twice_leads_to_regions(tmp_path):
     file.write_text("from,to,latency_s,bandwidth_bit_per_s\nus,eu,0.04,1e9\n")
     asked = ["plan", "--size", "350M:bf16", "--compute", "0.6s", "--workers", "8", "--network"]
     assert REGIONS in CliRunner().invoke(main, [*asked, f"{file}:us,us,us,us,eu,eu,eu,eu"]).output
-    assert "every 20 batches" in CliRunner().invoke(main, [*asked, str(file), "--collective", REGIONS]).output
+    assert "every 40 batches" in CliRunner().invoke(main, [*asked, str(file), "--collective", REGIONS]).output
 
 
 def test_adam_is_not_advised_in_8_bits():
@@ -123,3 +125,20 @@ def test_adam_is_not_advised_in_8_bits():
 def test_the_advice_names_the_bits_of_its_model_and_the_values_that_it_does_not_take():
     text = str(vr.plan(**NETWORK, over={"H": [1000], "tau": [0]}))
     assert "700 MB model in 16 bits" in text and "chooses its own H;" in text
+
+
+@pytest.mark.parametrize(
+    ("changes", "words"),
+    [
+        ({"bandwidth": "100Mbit/s"}, "85 steps late; its authors tried at most 20"),
+        ({"size": "7B:bf16"}, "needs about 252 GB"),
+        ({"bandwidth": "8Gbit/s"}, "Rounding takes one core about 2.45 s"),
+        ({"bandwidth": "100Gbit/s", "size": "350M:fp32"}, "links of up to 10 Gbit/s"),
+    ],
+)
+def test_a_plan_says_where_it_asks_much_of_the_optimiser(changes, words):
+    assert words in str(vr.plan(**NETWORK | changes))
+
+
+def test_a_usual_plan_has_no_such_warning():
+    assert not re.search("tried at most|wait longer", str(vr.plan(**NETWORK)))
