@@ -28,7 +28,7 @@ FORMATS = WIRE_DTYPES | {32: "float32", 64: "float64"}
 PUBLISHED_DELAY = 20  # steps, the most in Streaming DiLoCo (Douillard et al. 2025)
 # Whole vectors beside the weights and their gradients, at the peak of a step on a device that fuses no operations.
 VECTORS = {"adam": 6, "diloco": 8, "streaming_diloco": 8}
-ROUNDING_SECONDS = 7e-9  # of one core, to round and add up an entry
+ROUNDING_SECONDS = 7e-9  # of one core, to round and add up an entry; 8 bits often take less
 
 
 @dataclass(frozen=True)
@@ -78,7 +78,7 @@ def _caveats(network: Network, advice: Advice, tau: int, memory: int) -> Iterato
     exchange = advice.delay * network.compute if advice.overlaps else advice.seconds - computing
     rounding = ROUNDING_SECONDS * network.entries
     if advice.bits in WIRE_DTYPES and rounding > exchange:
-        yield f"Rounding takes one core about {duration(rounding)} a round, so the workers may wait longer."
+        yield f"Rounding can take one core {duration(rounding)} a round, so the workers may wait longer."
     elif network.slowest_link.bandwidth > FASTEST_LINK:
         limit = units.with_prefix(FASTEST_LINK, "bit/s")
         yield f"The optimiser is made for links of up to {limit}, so the workers may wait longer."

@@ -132,7 +132,7 @@ def test_the_advice_names_the_bits_of_its_model_and_the_values_that_it_does_not_
     [
         ({"bandwidth": "100Mbit/s"}, "85 steps late; its authors tried at most 20"),
         ({"size": "7B:bf16"}, "needs about 252 GB"),
-        ({"bandwidth": "8Gbit/s"}, "Rounding takes one core about 2.45 s"),
+        ({"bandwidth": "8Gbit/s"}, "Rounding can take one core 2.45 s"),
         ({"bandwidth": "100Gbit/s", "size": "350M:fp32"}, "links of up to 10 Gbit/s"),
     ],
 )

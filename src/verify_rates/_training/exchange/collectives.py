@@ -119,9 +119,6 @@ class Sum:
     def has_arrived(self) -> bool:
         return all(exchange.is_complete for exchange in self.terms + self.sums)
 
-    def _decode(self, payload: Tensor, piece: Tensor) -> Tensor:
-        return self.rounding.decode(payload, len(piece), piece.dtype)
-
     def _encode(self, k: int, j: int) -> Tensor:
         """A rank goes on with its own piece as the others will read it."""
         piece = self.pieces[k][j]
@@ -129,7 +126,7 @@ class Sum:
         payload = NOTHING if is_zero else self.rounding.encode(piece, k, j)
         is_own = self.is_pair or j == self.mailbox.rank
         if is_own and (self.rounding.dtype or is_zero):
-            piece.copy_(self._decode(payload, piece))
+            self.rounding.decode_into(payload, piece)
         return payload
 
     def _send_terms(self, k: int) -> None:
@@ -139,7 +136,7 @@ class Sum:
         """In the order of the ranks, so that the bits do not depend on the order of arrival."""
         piece = self.pieces[k][self.mailbox.rank]
         for j in sorted(messages):
-            piece += self._decode(messages[j], piece)
+            self.rounding.decode_into(messages[j], piece, adds=True)
         if not self.is_pair:
             payload = self._encode(k, self.mailbox.rank)
             self.mailbox.send(self.sums[k], [(j, payload) for j in self.mailbox.others])
@@ -149,7 +146,7 @@ class Sum:
     def _copy(self, k: int, messages: Messages) -> None:
         for j, payload in messages.items():
             piece = self.pieces[k][j]
-            piece.copy_(self._decode(payload, piece))
+            self.rounding.decode_into(payload, piece)
 
 
 class Stock:

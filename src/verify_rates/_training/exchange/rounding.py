@@ -6,6 +6,7 @@ NumPy makes the temporary arrays, since PyTorch's aligned ones fragment the heap
 
 from __future__ import annotations
 
+import math
 from typing import NamedTuple
 
 import numpy as np
@@ -13,12 +14,13 @@ import torch
 from torch import Tensor
 
 from verify_rates._training.exchange.mailbox import as_bytes
+from verify_rates.solvers._kernels.kernel_cache import kept
 from verify_rates.solvers._weight_exchange import BLOCK
 
 LEVELS = 127  # of either sign
 DRAW_VALUES = 2**16  # float32 holds a level with so many fractions exactly
 LEAST_SCALE = (LEVELS + 1) * torch.finfo(torch.float32).tiny  # so that no spacing is subnormal
-EXPONENT = 0xFF << 23  # its bits in float32
+EXPONENT, MAGNITUDE = 0xFF << 23, 2**31 - 1  # their bits in float32
 
 
 class Rounding(NamedTuple):
@@ -39,11 +41,21 @@ class Rounding(NamedTuple):
             return payload.new_zeros((), dtype=dtype).expand(count)
         if self.dtype is None or self.dtype == dtype:
             return payload.view(dtype)
-        blocks = torch.from_numpy(_empty_blocks(count))
-        entries = blocks.view(-1)[:count].copy_(payload.view(self.dtype)[-count:])
-        if self.dtype == torch.int8:
-            blocks.mul_(payload[:-count].view(torch.float32)[:, None])
+        entries = torch.from_numpy(np.empty(count, np.float32))
+        self.decode_into(payload, entries)
         return entries.to(dtype)
+
+    def decode_into(self, payload: Tensor, v: Tensor, *, adds: bool = False) -> None:
+        """Overwrite v with the message, or add the message to it."""
+        if self.dtype == torch.int8 and len(payload):
+            spacings, levels = np.split(payload.numpy(), [-len(v)])
+            _from_levels(spacings.view(np.float32), levels.view(np.int8), v.numpy(), adds)
+        elif adds:
+            v += self.decode(payload, len(v), v.dtype)
+        elif len(payload):
+            v.copy_(payload.view(self.dtype or v.dtype))
+        else:
+            v.zero_()
 
 
 EXACT = Rounding()
@@ -51,13 +63,32 @@ EXACT = Rounding()
 
 def _in_8_bits(v: np.ndarray, draws: np.ndarray) -> Tensor:
     """The spacing of each block, and then all levels."""
-    blocks = _empty_blocks(len(v))
-    entries = np.abs(v, out=blocks.ravel()[: len(v)])
-    scales = torch.from_numpy(blocks).amax(1, keepdim=True).clamp_(min=LEAST_SCALE)
-    entries[:] = v
-    torch.from_numpy(blocks).div_(scales)
-    levels = _round(entries, LEVELS, draws).astype(np.int8)
-    return torch.from_numpy(np.concatenate([as_bytes(scales / LEVELS).numpy(), levels.view(np.uint8)]))
+    payload = np.empty(4 * math.ceil(len(v) / BLOCK) + len(v), np.uint8)
+    spacings, levels = np.split(payload, [-len(v)])
+    _to_levels(np.ascontiguousarray(v), draws, spacings.view(np.float32), levels.view(np.int8))
+    return torch.from_numpy(payload)
+
+
+@kept(error_model="numpy")
+def _to_levels(v: np.ndarray, draws: np.ndarray, spacings: np.ndarray, levels: np.ndarray) -> None:
+    for block in range(len(spacings)):
+        places = range(np.uint64(block * BLOCK), np.uint64(min(len(v), (block + 1) * BLOCK)))  # unsigned is faster
+        largest = np.float32(LEAST_SCALE).view(np.int32)
+        for i in places:  # as integers, magnitudes keep their order, and NaN is the largest
+            largest = max(largest, np.int32(np.float32(v[i]).view(np.int32) & MAGNITUDE))
+        scale = np.int32(largest).view(np.float32)
+        spacings[block] = scale / np.float32(LEVELS)
+        for i in places:
+            fractions = v[i] / scale * np.float32(LEVELS * DRAW_VALUES) + np.float32(draws[i])
+            levels[i] = 0 if np.isnan(fractions) else np.int32(np.floor(fractions / np.float32(DRAW_VALUES)))
+
+
+@kept()
+def _from_levels(spacings: np.ndarray, levels: np.ndarray, v: np.ndarray, adds: bool) -> None:
+    for block, spacing in enumerate(spacings):
+        for i in range(np.uint64(block * BLOCK), np.uint64(min(len(v), (block + 1) * BLOCK))):
+            entry = spacing * np.float32(levels[i])
+            v[i] = v[i] + entry if adds else entry
 
 
 def _in_16_bits(v: np.ndarray, draws: np.ndarray, dtype: torch.dtype) -> Tensor:
@@ -76,10 +107,3 @@ def _round(v: np.ndarray, factor: float, draws: np.ndarray) -> np.ndarray:
     v += draws
     v *= 1 / DRAW_VALUES
     return np.floor(v, out=v)
-
-
-def _empty_blocks(count: int) -> np.ndarray:
-    """Room for so many entries, and zeros after them."""
-    entries = np.empty(count + -count % BLOCK, np.float32)
-    entries[count:] = 0
-    return entries.reshape(-1, BLOCK)
