@@ -53,13 +53,13 @@ def huber(name, **options):
     ("method", "link"), [("ef_sgd", {"compressor": "topk:2"}), ("gossip_sgd", {"topology": "ring"})]
 )
 def test_a_run_without_draws_needs_no_fresh_seeds(method, link):
-    e = vr.Experiment(method, huber("huber"), {"lr": 0.1}, steps=20, x0=np.full(3, 3e3), measure="distance", **link)
+    e = vr.Experiment(method, huber(f"flat_far_out_{method}"), {"lr": 0.1}, steps=20, x0=np.full(3, 3e3), measure="distance", **link)
     answer = vr.guarantee(e)
     assert answer.ok and answer.verdict == "contradicted" and "seed" not in str(answer).splitlines()[0]
 
 
 def test_a_refuted_declaration_is_named_first_and_keeps_its_runs():
-    steep = vr.make_problem("steep", 1, 3, lambda x: 2 * x @ x, lambda X: 4 * X, DECLARED, check=False)
+    steep = vr.make_problem("steep_bowl", 1, 3, lambda x: 2 * x @ x, lambda X: 4 * X, DECLARED, check=False)
     answer = vr.guarantee(vr.Experiment("gd", steep, x0=np.ones(3)))
     assert not answer.ok and str(answer).startswith("Contradicted: a declared constant is wrong")
     assert answer.time_to()["simulated_steps"] == 3
