@@ -22,9 +22,8 @@ install: $(VENV)/.installed
 
 demo: $(VENV)/.installed
 	@mkdir -p build
-	$(BIN)/verify-rates simulate dd_ef_sgd lr=0.01/L_max tau=2 --over 'compressor=identity|topk:10%' --problem 'logistic(lam=0.1, batch=32)' --workers 4 --latency 200ms --bandwidth 100Mbit/s --compute 100ms --size 50MB --guarantee --plot build/bound.png
-	@echo "Wrote build/bound.png. The task (UCI's breast cancer data) is easy, and the learning rate is small."
-	@echo "docs/guides/bounds.md shows a hard task, with the whole gap to tuned runs."
+	$(BIN)/verify-rates simulate delayed_sgd --over 'tau=0|4' --over 'latency=10ms:1s:5' --problem 'logistic(data=a9a, lam=0.001, batch=4)' --workers 4 --bandwidth 10Gbit/s --compute 100ms --guarantee --x latency --plot build/bound.png
+	@echo "Wrote build/bound.png. docs/guides/bounds.md explains it."
 
 verify: $(VENV)/.installed
 	@$(BIN)/verify-rates check --suite quick; code=$$?; case $$code in \

@@ -169,5 +169,7 @@ def _by_runs(experiment: Experiment, trial: History, affordable: int) -> _Propos
             shares[smaller] = final_share({name: smaller})
         hyper = {name: min(shares, key=lambda rate: (shares[rate], rate))}
     reached = min(shares.values()) if name else final_share({})
-    steps *= LONGER if share_of(trial) < reached < 1 else 1
+    # Only a known minimum promises that a longer run can reach the target.
+    if share_of(trial) < reached < 1 and experiment._problem.constants.x_star is not None:
+        steps *= LONGER
     return _Proposal(hyper, f"the best in {len(shares)} short runs", steps, "since no bound reaches the target")
