@@ -14,6 +14,7 @@ from verify_rates.proofs_check.chain_checker import FORMAT as CHAIN
 from verify_rates.proofs_check.chain_checker import check_chain
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._lyapunov.rounds.shrunk_messages import method_named
 
 OTHER_MEASURES = ("", "none", "residual", "gap_to_last")  # that need no code either
 
@@ -34,7 +35,7 @@ def needs_code(certificate: object) -> bool:
     named = [] if is_written else [str(about.get("measure")), *str(about.get("initial", "")).split(", ")]
     measures = {name.removeprefix(MINUS).removeprefix(FALL) for name in named}
     try:
-        get_method(str(about.get("method")))
+        get_method(method_named(str(about.get("method")), None))
         for name in measures.difference(OTHER_MEASURES):
             get_measure(name)
     except UsageError:

@@ -27,6 +27,7 @@ from verify_rates.theory._lyapunov.rounds.fixed_point import RESIDUAL
 from verify_rates.theory._lyapunov.rounds.round_question import rate_question
 from verify_rates.theory._lyapunov.rounds.rounding import DIGITS
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory._lyapunov.rounds.shrunk_messages import method_named
 from verify_rates.theory._lyapunov.rounds.summed_round import summed_question
 from verify_rates.theory._symbolic.assumptions.setting import Directed, Setting, Term
 from verify_rates.theory._symbolic.scripts.classes import has_outside_functions, objective_of, relations_of, terms_of
@@ -73,7 +74,7 @@ def _question(certificate: Data, method: str | Method | None, measure: Measure |
     problem["functions"] = {certificate["problem"].get("name", "f"): problem["functions"], **others}
     if "objective" in stated:
         problem["objective"] = [list(cast(Data, problem["functions"]))[k] for k in stated["objective"]]
-    question = rate_question(method or about["method"], hyper, problem)
+    question = rate_question(method_named(about["method"], method), hyper, problem)
     question = summed_question(question, cast(int, hyper["H"])) if "summed" in certificate else question
     return replace(question, measure=RESIDUAL) if is_residual else question
 

@@ -52,6 +52,7 @@ from verify_rates.theory._lyapunov.prove_theorem.statement import (
     symbol,
 )
 from verify_rates.theory._lyapunov.rounds.round_question import rate_question
+from verify_rates.theory._lyapunov.rounds.shrunk_messages import method_named
 from verify_rates.theory._symbolic.scripts.random_round import Letter
 from verify_rates.theory._symbolic.vectors.algebra import exact
 from verify_rates.theory._worst_case.question import Question
@@ -355,7 +356,7 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
         assumed["d"] = 1 if problem["d"] == "d" else int(problem["d"])
     if "n" in about["hyper"]:  # a theorem then has one worker
         assumed["n"] = 1
-    question = question_for(method or about["method"], assumed, values | {STEP_SIZE: limits[0]}, parameters)
+    question = question_for(method_named(about["method"], method), assumed, values | {STEP_SIZE: limits[0]}, parameters)
     if "summed" in certificate:
         question, values["summed"] = question.assuming(summed=Fraction(1)), read(certificate["summed"][1])
     elif question.setting.consensus:

@@ -10,6 +10,7 @@ from verify_rates._guarantees import tuned_bound as search
 from verify_rates._guarantees.expectation import expected_errors
 from verify_rates._guarantees.tuned_bound import Remedy, tuned_bound
 from verify_rates.errors import Unsupported
+from verify_rates.proofs_check._writers.rate_certificates import Refused, certificate_of, confirm_rate
 
 pytestmark = pytest.mark.slow
 EASY = "logistic(lam=0.1, batch=32, n=4)"
@@ -108,3 +109,13 @@ def test_the_work_is_limited(monkeypatch):
     found, _, _ = bounds_of("gd", EASY, {})
     assert found.last is None and "limits" in found.why
     assert vr.rate("gd", {"gamma": 1}, mu=0.1).ok
+
+
+@pytest.mark.slow
+def test_a_certificate_for_rand_k_is_confirmed_only_with_its_share():
+    e = vr.Experiment("cgd(lr=0.3)", "quadratic(d=2, mu=0.5)", compressor="randk:1", steps=20, measure="distance")
+    certificate = certificate_of(vr.guarantee(e).rate)
+    assert "cgd_with_randk_1_of_2" in confirm_rate(certificate) == confirm_rate(certificate, "cgd")
+    certificate["about"]["method"] = "cgd_with_randk_1_of_3"
+    with pytest.raises(Refused):
+        confirm_rate(certificate)

@@ -178,7 +178,9 @@ class Rate(Answer, Brief):
         counted = self.statement.get(Key.MEAN_OVER, f"t<{self.steps_per_round}k" if of_steps else "j<k")
         mean = f"mean_{{{counted}}} {self._quantity('t' if of_steps else 'j')}"
         if self._is_weighted:
-            return f"{mean} <= {start} (1 - q)/(q^-k - 1){floor}, with the weights q^-j and q = {self._factor_text}"
+            q = "q'" if "q" in self.hyper else "q"
+            weights = f"with the weights {q}^-j and {q} = {self._factor_text}"
+            return f"{mean} <= {start} (1 - {q})/({q}^-k - 1){floor}, {weights}"
         return f"{mean} <= {start}/k{floor}"
 
     @property

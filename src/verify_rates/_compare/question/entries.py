@@ -39,6 +39,7 @@ from verify_rates.solvers._step_inspection import words_in
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers._tracing.time_dependence import clock_of
+from verify_rates.solvers._value_lists import split_list
 from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.method import REGISTRY, Method, _BuiltIn, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle
@@ -255,6 +256,20 @@ def read_entries(
         for entry in entries
     ]
     entries = _assign_compressor(entries, compressor)
+    _require_consistent(entries)
+    return entries
+
+
+def with_each_compressor(entries: list[Entry], given: object) -> list[Entry]:
+    """Enter each method that compresses once for every one of these compressors."""
+    compressors = split_list(given, "compressor") if isinstance(given, str) else as_list(given)
+    varied = [entry for entry in entries if entry.compresses and entry.compressor is None]
+    if not (varied and compressors):
+        raise UsageError("to vary the compressor, list some, and give a method such as ef_sgd that has none yet.")
+    copies = [replace(entry, compressor=one, names_compressor=True) for entry in varied for one in compressors]
+    entries = [entry for entry in entries if entry not in varied] + copies
+    if len(entries) > MAX_METHODS:
+        raise UsageError(f"compare takes up to {MAX_METHODS} methods with their compressors, not {len(entries)}.")
     _require_consistent(entries)
     return entries
 

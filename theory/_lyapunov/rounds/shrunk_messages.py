@@ -1,0 +1,45 @@
+"""A method whose compressed vectors are multiplied by k/d.  Its name holds that share, so a certificate can name it."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, replace
+from fractions import Fraction
+
+from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.words import World
+
+NAME = re.compile(r"(.+)_with_randk_([1-9]\d{0,11})_of_([1-9]\d{0,11})")
+
+
+@dataclass(frozen=True)
+class _Shrunk:
+    """A world whose compressed vectors are multiplied by a share."""
+
+    world: World
+    share: Fraction
+
+    def __getattr__(self, word: str) -> object:
+        return getattr(self.world, word)
+
+    def compress(self, v: object) -> object:
+        return self.share * self.world.compress(v)
+
+
+def shrunk(method: Method, share: Fraction) -> Method:
+    name = f"{method.name}_with_randk_{share.numerator}_of_{share.denominator}"
+    meaning = f"{name} is {method.name} with ({share}) C in place of its compressor; rand-k has this form"
+    return replace(
+        method,
+        name=name,
+        step=lambda s, w, h, t: method.step(s, _Shrunk(w, share), h, t),
+        read=f"{method.read} {meaning}".strip(),
+    )
+
+
+def method_named(name: str, given: str | Method | None) -> str | Method:
+    """Return the method that a certificate names.  A user who gives their own need not shrink it."""
+    parts = NAME.fullmatch(name)
+    if parts is None or (given and get_method(given).name == name):
+        return given or name
+    return shrunk(get_method(given or parts[1]), Fraction(int(parts[2]), int(parts[3])))
