@@ -38,7 +38,7 @@ class Setup:
 
     ``options`` are the seeds, the engine and the type of numbers.  ``standard`` names the recorded measures that are
     the package's own.  ``records`` has the other arguments of the call, and ``experiment`` is set if it was given one.
-    A gradient takes the time of so many ``batches``.
+    A gradient takes the time of so many ``batches``, and the timed model has this ``size``, or else its own.
     """
 
     method: Method
@@ -51,6 +51,7 @@ class Setup:
     standard: frozenset[str]
     records: dict[str, object] = field(default_factory=dict)
     batches: int = 1
+    size: str | None = None
     experiment: views._Experiment | None = None
 
     def __post_init__(self) -> None:
@@ -63,6 +64,8 @@ class Setup:
     def _on_network(self, network: Mapping[str, object] | None) -> Mapping[str, object] | None:
         """The experiment's network, with these changes."""
         own = self.experiment.network if self.experiment else None
+        if own is None and network is not None and self.size:
+            own = {"size": self.size}
         return network if own is None else {**own, **(network or {})}
 
     def __deepcopy__(self, memo: object) -> Setup:

@@ -93,3 +93,15 @@ def test_a_theorem_chooses_again_what_was_chosen_but_keeps_a_users_rate():
     beyond = vr.guarantee(checked.experiment.replace(lr=1.5), claim=certificate)
     assert beyond.verdict == "inconclusive" and beyond.experiment.hyper["gamma"] == 1.5
     assert np.isclose(vr.rate(checked.experiment).statement["mu"], 0.1, rtol=1e-4)
+
+
+def test_both_commands_vary_compressors_and_logs(tmp_path):
+    log = tmp_path / "ping.txt"
+    log.write_text("".join(f"64 bytes from 192.0.2.2: icmp_seq={k} ttl=64 time=400 ms\n" for k in (1, 2)))
+    task = ["ef_sgd", "--problem=quadratic(n=2, mu=0.5)", "--over=compressor=identity|topk:80%"]
+    task.append(f"--over=latency={log}|1s")
+    for command in (["simulate", "--guarantee"], ["compare", "--predict-only", "--no-rivals", "--jobs=1"]):
+        done = CliRunner().invoke(main, [*command, *task])
+        assert done.exit_code == 0 and "topk:80%" in done.stdout and "200ms" in done.stdout.replace(" ", ""), (
+            done.output
+        )

@@ -31,7 +31,7 @@ def test_it_cannot_change():
 def test_replace_reaches_every_part():
     e = experiment(lr=0.3, workers=3, latency="1s", delta="50%", target="1%")
     assert (e.hyper["gamma"], e.problem.n, e.problem.sigma2) == (0.3, 3, 0.1)
-    assert (e.network["latency"], e.compressor, e.target) == ("1s", "topk(k=5)", 0.01)
+    assert (e.network["latency"], e.compressor, e.target) == ("1s", "topk(k=50%)", 0.01)
     assert e.replace(problem="quadratic(d=20)").workers == 3 and e.replace(problem="quadratic(n=2)").workers == 2
 
 
@@ -93,3 +93,15 @@ def test_the_functions_take_a_method_with_its_values():
 def test_a_regulariser_in_units_of_the_smoothness(lam):
     problem = vr.get_problem("ridge", data=([[2.0, 0.0], [0.0, 1.0]], [1.0, 1.0]), n=1, lam=lam)
     assert problem.lam == pytest.approx(0.02)
+
+
+def test_a_users_values_outlive_a_change_of_method_or_problem(caplog):
+    assert experiment(method="dd_ef_sgd(tau=1)").hyper == {"tau": 1, "gamma": 0.1}
+    assert vr.simulate(experiment(problem="quadratic(d=100)")).setup.compressor.k == 20
+    assert experiment(delta=0.01) and "keep 1 of 10 entries" in caplog.text
+
+
+def test_a_network_has_one_price_wherever_it_is_given():
+    e, link = experiment(lr=1, delta=1, target=0.5), {"bandwidth": "100Mbit/s"}
+    assert vr.simulate(e).time_to(network=link) == vr.simulate(e, network=link).time_to()
+    assert 4 < vr.simulate(e).time_to(network=link)["simulated_seconds"] < np.inf

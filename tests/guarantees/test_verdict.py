@@ -53,7 +53,9 @@ def huber(name, **options):
     ("method", "link"), [("ef_sgd", {"compressor": "topk:2"}), ("gossip_sgd", {"topology": "ring"})]
 )
 def test_a_run_without_draws_needs_no_fresh_seeds(method, link):
-    e = vr.Experiment(method, huber(f"flat_far_out_{method}"), {"lr": 0.1}, steps=20, x0=np.full(3, 3e3), measure="distance", **link)
+    e = vr.Experiment(
+        method, huber(f"flat_far_out_{method}"), {"lr": 0.1}, steps=20, x0=np.full(3, 3e3), measure="distance", **link
+    )
     answer = vr.guarantee(e)
     assert answer.ok and answer.verdict == "contradicted" and "seed" not in str(answer).splitlines()[0]
 
@@ -82,6 +84,8 @@ def test_rounding_from_a_far_start_accuses_nobody():
     [
         ("V0/4**N + 0.15", (), "passed"),
         ("V0/4**N + 0.02", (), "contradicted"),
+        ("V0/100**N", ("gamma small enough",), "inconclusive"),
+        ("O(V0/100**N)", (), "inconclusive"),
         ("V0/2", ("gamma < 0.1",), "inconclusive"),
     ],
 )
@@ -148,3 +152,22 @@ def test_a_full_disk_is_no_internal_error(tmp_path):
 def test_defaults_that_leave_plain_sgd_are_named(method, is_told):
     notes = vr.guarantee(vr.Experiment(method, NOISY, {"lr": 0.1}, steps=4, measure="distance")).notes
     assert any("plain SGD; a usual choice is H=8 beta=0.7" in note for note in notes) == is_told
+
+
+def test_a_long_run_does_not_hide_its_first_steps():
+    claim = vr.Claim("mine.4", "GD", "gd", measure="distance", bound="0.1*(1 - gamma*mu)**N*V0", source="notes")
+    e = vr.Experiment("gd(lr=1)", "quadratic(n=1, d=2)", steps=4000, measure="distance")
+    assert vr.guarantee(e, claim=claim).verdict == "contradicted"
+
+
+@pytest.mark.parametrize("measure", ["distance", "function_gap"])
+def test_a_gradient_in_single_precision_accuses_nobody(measure):
+    A, best = np.array([1, 0.95, 0.92], "f4"), np.array([0.1, 0.7, 1.3])
+    parts = (lambda x: A @ (x - best) ** 2 / 2), (lambda X: A * X.astype("f4") - (A * best).astype("f4"))
+    problem = vr.make_problem(f"single_{measure}", 1, 3, *parts, DECLARED | {"x_star": best, "L": 1.01, "L_max": 1.01})
+    assert vr.guarantee(vr.Experiment("gd(lr=0.5)", problem, steps=90, measure=measure)).verdict == "passed"
+
+
+def test_runs_without_records_get_an_answer():
+    runs = vr.simulate("gd", "quadratic", {"gamma": 2.5}, steps=9, measures=[])
+    assert str(vr.guarantee(runs)).startswith("Inconclusive")

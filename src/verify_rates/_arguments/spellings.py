@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import logging
+import math
 from collections.abc import Mapping
 from numbers import Real
 
@@ -15,6 +17,7 @@ with later():
     from verify_rates.solvers.compressors import get_compressor
 
 SPARSIFIERS = ("topk", "randk", "block_topk", "dct_topk", "sampled_topk")
+NEAR = 0.2  # relative; a delta that rounding moves further gets a warning
 OF_THE_MESSAGES = ("compressor", "delta")  # they may stand in a method's brackets too
 
 
@@ -95,10 +98,18 @@ def sparsifier_at(delta: object, like: object, method: Method, d: int | None = N
     if name not in SPARSIFIERS or len(unnamed) > 1:
         raise UsageError(f"delta is the share that a sparsifier keeps; leave it out, or give topk in place of {kind}.")
     others = "".join(f", {key}={value}" for key, value in options.items() if key != "k")
-    if d is None:
-        return f"{name}(k={100 * share:.12g}%{others})"
-    entries = get_compressor(f"{name}(k=100%{others})", d).k  # of a block, if it works in blocks
-    return f"{name}(k={max(1, round(share * entries))}{others})"
+    percent = float(f"{100 * share:.12g}")
+    if d is not None:
+        entries = get_compressor(f"{name}(k=100%{others})", d).k  # of a block, if it works in blocks
+        k = max(1, round(share * entries))
+        # A percentage follows a change of the problem, and is rounded up to whole entries.
+        percent = min(percent, math.floor(1e10 * k / entries) / 1e8)
+        if not math.isclose(k / entries, share, rel_tol=NEAR):
+            told = (
+                f"warning: for delta = {share:g}, the runs keep {k} of {entries} entries, which is {k / entries:.3g}."
+            )
+            logging.getLogger("verify_rates").warning(told)
+    return f"{name}(k={percent:.12g}%{others})"
 
 
 def read_delta(given: dict, d: int | None) -> None:

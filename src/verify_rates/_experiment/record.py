@@ -12,7 +12,14 @@ from typing import TypeVar, cast
 
 import numpy as np
 
-from verify_rates._arguments.spellings import has_values, read_delta, read_target, sparsifier_at, unpack_method
+from verify_rates._arguments.spellings import (
+    has_values,
+    read_delta,
+    read_target,
+    sparsifier_at,
+    split_method,
+    unpack_method,
+)
 from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, whole
@@ -134,7 +141,10 @@ class Experiment(views._Experiment):
         read["steps"] = None if self.steps is None else whole(self.steps, "steps", 1)
         read |= {name: tuple(read[name]) for name in ("seeds", "measure") if isinstance(read[name], list)}
         if self.x0 is not None:
-            read["x0"] = np.array(self.x0)
+            try:
+                read["x0"] = np.array(self.x0, dtype=float)
+            except (TypeError, ValueError):
+                raise UsageError(f"x0 must be a vector of {self._problem.d} numbers.") from None
             read["x0"].flags.writeable = False
         if self._batches > 1 and not is_noisy(self._problem):
             raise UsageError("accumulate needs noisy gradients; give the problem a batch, or leave accumulate out.")
@@ -147,8 +157,10 @@ class Experiment(views._Experiment):
         attributes = [one.name for one in dataclasses.fields(self) if one.init]
         named = changes.keys() - set(self._method.hyper._fields)  # a hyper-parameter may be called `every`
         own: dict = {name: changes.pop(name) for name in attributes if name in named}
-        if "method" in own:  # the values of one method mean nothing to another
-            own.setdefault("hyper", {})
+        if "method" in own and "hyper" not in own:  # only the user's values carry over, unless the text has new ones
+            name, typed = split_method(own["method"]) if has_values(own["method"]) else (own["method"], {})
+            dropped = self._chosen.union(with_gamma(name, typed))
+            own["hyper"] = {name: value for name, value in self.hyper.items() if name not in dropped}
         if "problem" in own and (not isinstance(own["problem"], str) or re.search(r"\bn ?=", own["problem"])):
             own.setdefault("workers", None)
         other = dataclasses.replace(self, **own)

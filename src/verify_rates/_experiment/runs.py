@@ -8,6 +8,7 @@ from dataclasses import replace
 from verify_rates import _runs
 from verify_rates._arguments.values import on_a_problem, read_hyper, reads
 from verify_rates._experiment.record import Experiment
+from verify_rates._pricing.workload import default_size
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing
 from verify_rates.errors import UsageError
@@ -40,7 +41,7 @@ def run(experiment: Experiment, **options: object) -> History:
         **options,
     )
     setup = replace(history.setup, batches=experiment._batches, experiment=_completed(experiment, history))
-    return replace(history, setup=setup)
+    return replace(history, setup=replace(setup, size=default_size(experiment._problem)))
 
 
 def first_step(experiment: Experiment) -> History:
@@ -65,13 +66,14 @@ def _completed(experiment: Experiment, history: History) -> Experiment:
     values = experiment._method.hypers(**history.settings["hyper"])._asdict()
     # A schedule stays a formula, which serves any number of steps.
     values |= {name: given for name, given in experiment.hyper.items() if isinstance(values[name], list)}
+    defaults = (values.keys() - experiment.hyper.keys()) | (set() if experiment.measure else {"measure"})
     return replace(
         experiment,
         hyper=values,
         seeds=1 if experiment.seeds is None else experiment.seeds,
         measure=experiment.measure or next(iter(history.values), None),
         network=None if network is None else with_defaults(network, experiment._problem),
-    )._with_choices(experiment._chosen | (set() if experiment.measure else {"measure"}))
+    )._with_choices(experiment._chosen | defaults)
 
 
 def setup_of(history: object) -> Setup:

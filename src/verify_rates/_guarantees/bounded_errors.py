@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
 
@@ -10,9 +11,18 @@ import numpy as np
 
 from verify_rates._experiment.runs import setup_of
 from verify_rates._runs import repeated
-from verify_rates.checks._base.accuracy import OF_A_POINT, _size_of_minimiser, accuracy_on, rounding_of_gap, slope_of
+from verify_rates.checks._base.accuracy import (
+    OF_A_POINT,
+    _of_square,
+    _size_of_minimiser,
+    accuracy_on,
+    rounding_of_gap,
+    slope_of,
+)
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._symbolic.assumptions.record import Key
@@ -22,6 +32,8 @@ EXACT_RECORDS = 4000  # of all seeds together
 ZOOM = 20  # the first part of a long run gets so many times denser records, since the error falls fastest there
 COARSE_RECORDS = 5  # of evenly spaced records, the first few lie too far apart for that
 RESOLUTION = 100  # a bound is compared with runs down to this multiple of their accuracy
+SHORT_STEP = 1e-6  # relative; it spans a few numbers in float32
+PROBES, ROUGH_MARGIN = 8, 10
 ROUNDING_OF_RUN = 1000 * np.finfo(float).eps  # relative
 
 
@@ -81,7 +93,7 @@ def errors_of(
         stride, every = min(last, stride_of_mean(proved)), record_spacing(proved, last, len(history.bits))
         if not (is_recorded and _widest_gap(history, stride) <= every):
             history = repeated(setup, steps=last - last % stride, measure=measure, every=every)
-        history = with_early_records(history, setup, proved, history.steps[history.steps % period == 0])
+        history = with_early_records(history, measure, period)
         steps = np.unique(np.geomspace(1, rounds, MAX_RECORDS).round().astype(int)) * period
         return history, steps, running_means(history.values[measure], history.steps, steps, proved)
     if not (is_recorded and np.sum(history.steps % period == 0) >= min(rounds + 1, MIN_POINTS)):
@@ -90,19 +102,25 @@ def errors_of(
     return history, history.steps[ends], history.values[measure][:, ends]
 
 
-def with_early_records(history: History, setup: Setup, proved: Rate, steps: np.ndarray) -> History:
-    """Return the runs with records from their first round on.  A mean and a logarithmic axis need them."""
-    rounds = steps[steps > 0][:COARSE_RECORDS] // proved.steps_per_round
+def with_early_records(history: History, measure: str, period: int) -> History:
+    """Return the runs with records from their first round on."""
+    rounds = history.steps[history.steps % period == 0][1 : 1 + COARSE_RECORDS] // period
     if not len(rounds) or rounds[0] <= 1:
         return history
-    return _joined(zoomed_runs(setup, proved, int(rounds[-1]), history.settings["trials"]), history)
+    setup = setup_of(history).as_it_ran()
+    return _joined(zoomed_runs(setup, measure, period, int(rounds[-1]), history.settings["trials"]), history)
 
 
-def zoomed_runs(setup: Setup, proved: Rate, rounds: int, seeds: list[int]) -> History:
-    period, measure = proved.steps_per_round, proved.statement["measure"]
+def from_first_round(history: History, measure: str, proved: Rate | None) -> tuple[History, np.ndarray, np.ndarray]:
+    """Return the same as ``errors_of``, with the early rounds too.  A bound is often sharpest there."""
+    history, *_ = errors_of(history, measure, proved)
+    return errors_of(with_early_records(history, measure, proved.steps_per_round if proved else 1), measure, proved)
+
+
+def zoomed_runs(setup: Setup, measure: str, period: int, rounds: int, seeds: list[int]) -> History:
     stride = math.ceil(rounds / MAX_RECORDS)
     runs = repeated(setup, steps=rounds * period, measure=measure, every=period * stride, seeds=seeds)
-    return runs if stride == 1 else _joined(zoomed_runs(setup, proved, rounds // ZOOM, seeds), runs)
+    return runs if stride == 1 else _joined(zoomed_runs(setup, measure, period, rounds // ZOOM, seeds), runs)
 
 
 def _joined(head: History, whole: History) -> History:
@@ -147,7 +165,28 @@ def _faded_sums(values: np.ndarray, q: float, counts: np.ndarray) -> np.ndarray:
     return np.array(sums[1:])
 
 
-def rounding_allowance(history: History, measure: str, bound: float, step: int, factor: float) -> float:
+def roughness_of(problem: Oracle) -> tuple[float, float]:
+    """Measure the rounding errors of a user's values and gradients, which may be computed in a shorter format.
+
+    Over so short a step, the second difference of a smooth function in float64 is about 1e-12 of its size.
+    """
+    problem = getattr(problem, "base", None) or problem  # of a sum
+    if not is_own(problem) or (x_star := problem.constants.x_star) is None:
+        return 0.0, 0.0
+    moves = SHORT_STEP * _size_of_minimiser(problem) * np.random.default_rng(0).standard_normal((PROBES, problem.d))
+
+    def largest(function: Callable[[np.ndarray], float | np.ndarray]) -> float:
+        middle = np.asarray(function(x_star), float)
+        return max(float(np.linalg.norm(-2 * middle + function(x_star + h) + function(x_star - h))) for h in moves)
+
+    # A value may not change at all near its minimum, so its distance to f* counts too.
+    off = min(abs(problem.value(x_star) - problem.constants.f_star[0]), SHORT_STEP * abs(problem.value(x_star)))
+    return ROUGH_MARGIN * (largest(problem.value) + off), ROUGH_MARGIN * largest(problem.grads)
+
+
+def rounding_allowance(
+    history: History, measure: str, bound: float, step: int, factor: float, roughness: tuple[float, float]
+) -> float:
     """Return by how much rounding may lift a run in float64 above this bound, whose error falls by ``factor`` a step.
 
     Control variates such as SCAFFOLD's keep every rounding error, so their bias grows with the steps and with the size
@@ -160,7 +199,16 @@ def rounding_allowance(history: History, measure: str, bound: float, step: int, 
     least = RESOLUTION * accuracy_on(setup.problem, measure, 0.0)
     if measure != "function_gap":  # the error of a squared norm grows with that norm
         least += 2 * math.sqrt(least * max(bound, 0))
-    return ROUNDING_OF_RUN * abs(bound) + of_run + least
+    return ROUNDING_OF_RUN * abs(bound) + of_run + least + _of_roughness(setup.problem, measure, bound, *roughness)
+
+
+def _of_roughness(problem: Oracle, measure: str, bound: float, of_value: float, of_gradient: float) -> float:
+    """An error e of the gradient moves the limit by up to e/mu."""
+    if not (of_value or of_gradient):
+        return 0.0
+    mu = problem.constants.mu if problem.constants.mu > 0 else problem.constants.L_max
+    error = of_gradient / {"distance": mu, "function_gap": math.sqrt(mu)}.get(measure, 1.0)
+    return SHORT_STEP * abs(bound) + _of_square(bound, error) + (of_value if measure == "function_gap" else 0.0)
 
 
 def resolution(history: History, measure: str) -> float:

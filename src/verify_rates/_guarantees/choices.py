@@ -81,7 +81,7 @@ def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: b
             bounds = tuned_bound(*question, open_names=open_names, last_only=last_only)
             proposal = _by_bound(trial, bounds)
     affordable = affordable_steps(trial, every_step=bool(proposal and proposal.every_step))
-    count = len(seeds) if isinstance(seeds, Sized) else whole(seeds, "seeds", 1)
+    count = whole(len(seeds) if isinstance(seeds, Sized) else seeds, "seeds", 1)
     affordable //= count
     proposal = proposal or _by_runs(experiment, trial, affordable)
 

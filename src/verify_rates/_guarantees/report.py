@@ -7,6 +7,7 @@ import math
 from collections.abc import Iterator, Mapping, Sequence
 
 from verify_rates._experiment.plain_runs import data_of_runs
+from verify_rates._experiment.runs import is_random
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict, name_runs
@@ -78,7 +79,10 @@ def _facts(answer: Guarantee) -> list[str]:
 
 
 def _notes(answer: Guarantee) -> list[str]:
-    return list(dict.fromkeys([*answer._leading.notes, *answer.notes]))
+    notes, setup = list(dict.fromkeys([*answer._leading.notes, *answer.notes])), answer.history.setup
+    if answer.verdict is Verdict.PASSED and len(answer.history.bits) == 1 and setup and is_random(setup):
+        notes.append("one random run is a weak test of an expectation; give more seeds")
+    return notes
 
 
 def describe_run(answer: Guarantee) -> str:
@@ -118,9 +122,10 @@ def _headline(answers: Guarantees) -> str:
             return f"Contradicted for {name}:{answer._finding.headline.removeprefix('Contradicted:')}"
     passed = sum(answer.verdict is Verdict.PASSED for answer in answers.values())
     subject = name_runs(*(next(iter(answer.history.values.values())) for answer in answers.values()))
+    bound = next((f"the bound of {one.claim}" for one in answers.values() if one.claim), "a proved bound")
     if passed == total:
-        return f"Passed: in each of {total} settings, {subject} agrees with a proved bound."
-    return f"Inconclusive: {passed} of {total} settings pass the test against a proved bound."
+        return f"Passed: in each of {total} settings, {subject} agrees with {bound}."
+    return f"Inconclusive: {passed} of {total} settings pass the test against {bound}."
 
 
 def _tables(answers: Guarantees) -> dict[str, Table]:
@@ -164,8 +169,9 @@ def _remarks(answers: Guarantees) -> list[str]:
             of_networks[name] = list(own.clock.describe_network(Timing(shown).longest, setting.labels))
         own.clock = None  # the steps are the same on every network
         sentences = [_last_iterate(own, Timing(shown))] if shown.running_mean and not answer.running_mean else []
-        if answer.verdict is not Verdict.PASSED or answer._finding.has_crossed:
-            sentences.append(answer._finding.sentence if answer._leading.ok else answer.why)
+        is_plain = answer.history.settings["dtype"] == "float64" and not (answer.claim or answer._finding.has_crossed)
+        if answer.verdict is not Verdict.PASSED or not is_plain:
+            sentences.append(answer._finding.sentence if answer._leading.ok or answer.claim else answer.why)
         of_runs[setting.name_of_runs] = [*sentences, *_on_prediction(own), *_notes(answer)]
 
     remarks = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []

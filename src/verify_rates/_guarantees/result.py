@@ -172,8 +172,8 @@ class Guarantee(Told):
             runs = name_runs(self.runs)
             yield f"step {self.steps[k]}", f"the bound is {self.bound[k]:.4g}, and {runs} is {self.mean[k]:.4g}"
         if self.claimed is not None:
-            k = np.flatnonzero(np.isfinite(self.claimed))[-1]
-            yield self.claim, f"claims {self.claimed[k]:.4g} at step {self.steps[k]}"
+            for k in np.flatnonzero(np.isfinite(self.claimed))[-1:]:
+                yield self.claim, f"claims {self.claimed[k]:.4g} at step {self.steps[k]}"
         for point in self.worst_cases:
             yield f"worst case at step {point.steps}", f"{point.lower:.6g} to {point.upper:.6g}"
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 import enum
 from collections.abc import Iterable
 from dataclasses import dataclass
+from functools import cached_property
 from typing import NamedTuple
 
 import numpy as np
@@ -19,6 +20,7 @@ from verify_rates._experiment.times import first_error
 from verify_rates._guarantees.bounded_errors import (
     is_interpolated,
     is_mean,
+    roughness_of,
     rounding_allowance,
     running_means,
     stride_of_mean,
@@ -134,10 +136,18 @@ class BoundOnRuns:
         numbers = f"{self.bound[lowest]:.3g}, against an initial error of {first:.3g}"
         return Finding(Verdict.INCONCLUSIVE, f"{subject} is too loose to test: {numbers}.")
 
+    @cached_property
+    def _roughness(self) -> tuple[float, float]:
+        return roughness_of(setup_of(self.history).problem)
+
     def _allowed(self, record: int) -> float:
         factor = self.rate.factor ** (1 / self.rate.steps_per_round) if self.rate else 1.0
         bound = float(self.bound[record])
-        rounding = rounding_allowance(self.history, self.measure, bound, int(self.steps[record]), factor)
+        rounding = rounding_allowance(
+            self.history, self.measure, bound, int(self.steps[record]), factor, self._roughness
+        )
+        # A premise such as a shared minimiser is itself tested only up to rounding.
+        rounding += np.finfo(float).eps * first_error(self.history, self.measure)
         return max(bound + rounding, float(np.finfo(float).tiny))
 
     @np.errstate(over="ignore")

@@ -99,4 +99,5 @@ def _as_method(experiment: Experiment, over: Collection[str]) -> MethodSpec:
     unusual = {name: value for name, value in values.items() if value != usual.get(name)}
     tuned = {setting.name for setting in read_entry((method, unusual)).settings} | {DELAY}
     values = {name: value for name, value in values.items() if name in unusual or name in tuned}
-    return method, values if experiment.compressor is None else values | {"compressor": experiment.compressor}
+    is_open = experiment.compressor is None or "compressor" in over
+    return method, values if is_open else values | {"compressor": experiment.compressor}
