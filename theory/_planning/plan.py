@@ -76,7 +76,7 @@ def plan(method: str | None = None, **given: Any) -> Decision | planner.Plan:
     if "n" in given:  # the bound of one method has the workers among its constants
         n, letters = given.pop("n"), given.get("letters", {})
         if letters.get("n", n) != n:
-            raise UsageError("workers and the letter n disagree; give one of them.")
+            raise UsageError("the number of workers has two different values; give it once.")
         given["letters"] = {**letters, "n": n}
         if "problem" in given and getattr(given["problem"], "n", None) != n:
             given["problem"] = get_problem(given["problem"], n=n)

@@ -133,7 +133,7 @@ def _by_claim(experiment: Experiment, trial: History, claim: Claim) -> _Proposal
     for hyper in candidates:
         needed = math.inf
         with suppress(Unmet):
-            claimed = claimed_bounds(claim, replace(setup, hyper=setup.hyper | hyper), steps)
+            claimed = claimed_bounds(claim, replace(setup, hyper={**setup.hyper, **hyper}), steps)
             needed = min(steps[claimed <= target], default=math.inf)
         if best and needed >= best.steps:
             break

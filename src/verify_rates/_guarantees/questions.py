@@ -44,7 +44,7 @@ def _rate(rate: Function, experiment: Experiment, options: dict[str, object]) ->
         require_equal_workers(setup.problem, "a proved bound")
         # `rate` reads a schedule itself, and the class does not depend on it.
         constant = {name: value[0] if isinstance(value, list) else value for name, value in setup.hyper.items()}
-        of_run = class_of(dataclasses.replace(setup, hyper=constant))
+        of_run = class_of(dataclasses.replace(setup, hyper=dict(constant)))
     except Unmet as why:
         raise Unsupported(f"a rate of this experiment: {why}") from None
     asked: dict[str, object] = {**of_run.arguments, "initial_value": of_run.start or 1.0}

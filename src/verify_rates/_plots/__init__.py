@@ -11,7 +11,7 @@ FIGURES = {
     "Fit": "links.fit_figure",
     "Growth": "growth.growth_figure",
     "Guarantee": "history.guarantee_figure",
-    "Guarantees": "guarantee_times.settings_figure",
+    "Guarantees": "guarantees.settings.settings_figure",
     "History": "history.on_axes",
     "Instance": "instance.picture",
     "MeasuredAssumptions": "assumptions.assumptions_figure",

@@ -29,7 +29,7 @@ from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 with later():
     from verify_rates._guarantees import curves, report, result, timing, tuned_bound
-    from verify_rates._plots import guarantee_times
+    from verify_rates._plots.guarantees.settings import settings_figure
 
 EXIT_CODES = {"passed": 0, "contradicted": 1, "inconclusive": 4}
 HOW_TO_SKIP = "--no-covered-run skips that, and Ctrl-C keeps the answer and the figure so far"
@@ -102,7 +102,7 @@ class Output:
         try:
             if self.plot:
                 doing("drawing")
-                guarantee_times.settings_figure(answers, self.plot, x=self.x)
+                settings_figure(answers, self.plot, x=self.x)
                 covered = self._add_covered_run(answers[""]) if "" in answers else None
         finally:  # also after an interrupt
             if self.as_json:
