@@ -1,6 +1,6 @@
 """Hold torch_optimizer against its prices, a hand-written loop and PyTorch's own methods.
 
-python benchmarks/training            overhead, prices, race and report
+python benchmarks/training            overhead, lines, prices, race and report
 python benchmarks/training PART ...   some of these, or the tuning, whose stored outcome the race uses
 
 It needs Linux, 8 GB of memory and an idle machine.  The slow network needs root, iproute2, ping and iperf3.
@@ -14,6 +14,7 @@ import shutil
 
 os.environ["OMP_NUM_THREADS"] = "1"  # a pool of threads would not survive a fork
 
+import lines
 import overhead
 import prices
 import race
@@ -24,7 +25,13 @@ from results import write_rows
 
 import verify_rates as vr
 
-MEASUREMENTS = {"tuning": tuning.tune, "overhead": overhead.measure, "prices": prices.measure, "race": race.measure}
+MEASUREMENTS = {
+    "tuning": tuning.tune,
+    "overhead": overhead.measure,
+    "lines": lines.measure,
+    "prices": prices.measure,
+    "race": race.measure,
+}
 TOOLS = ("ip", "tc", "sysctl", "ping", "iperf3")
 
 
@@ -40,7 +47,7 @@ def load_lazy_imports() -> None:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("parts", nargs="*", metavar="PART", default=["overhead", "prices", "race", "report"])
+    parser.add_argument("parts", nargs="*", metavar="PART", default=["overhead", "lines", "prices", "race", "report"])
     parts = parser.parse_args().parts
     if unknown := set(parts) - {*MEASUREMENTS, "report"}:
         parser.error(f"there is no part {min(unknown)!r}; choose from {', '.join(MEASUREMENTS)} and report.")

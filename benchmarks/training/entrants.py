@@ -1,4 +1,4 @@
-"""The three ways to train, and the loop that both the tuning and the race run."""
+"""The ways to train, and the loop that both the tuning and the race run."""
 
 from __future__ import annotations
 
@@ -18,6 +18,8 @@ from torch.distributed.optim import PostLocalSGDOptimizer
 import verify_rates as vr
 
 PLAN, PERIODIC, DDP = "the line that plan prints", "PyTorch's periodic averaging", "PyTorch's DDP, 16-bit hook"
+ALONE, FREE_DDP = "one worker alone", "DDP on a free link"  # yardsticks, which do not use the slow link
+ENTRANTS = (PLAN, PERIODIC, DDP, ALONE, FREE_DDP)
 BETAS = (0.9, 0.95)  # as in diloco
 
 
@@ -28,6 +30,10 @@ class Setting(NamedTuple):
     H: int = 1  # steps of a round
     batches: int = 1  # of a step
     line: str = ""  # as plan prints it
+
+    @property
+    def ranks(self) -> int:
+        return 1 if self.entrant == ALONE else HOSTS
 
 
 def adam(model: nn.Module, lr: float) -> torch.optim.Optimizer:
@@ -42,13 +48,16 @@ def prepare(model: nn.Module, setting: Setting) -> tuple[nn.Module, torch.optim.
     if setting.entrant == PERIODIC:
         averager = PeriodicModelAverager(setting.H, warmup_steps=setting.H - 1)  # the first average follows step H
         return model, PostLocalSGDOptimizer(adam(model, setting.lr), averager), dist.barrier
+    if setting.entrant == ALONE:
+        return model, adam(model, setting.lr), dist.barrier
     ddp = nn.parallel.DistributedDataParallel(model)
-    ddp.register_comm_hook(None, fp16_compress_hook)
+    if setting.entrant == DDP:
+        ddp.register_comm_hook(None, fp16_compress_hook)
     return ddp, adam(model, setting.lr), dist.barrier
 
 
 class Run:
-    """One rank's training.  After a whole round, all ranks have the same weights."""
+    """One rank's training."""
 
     def __init__(self, setting: Setting, seed: int) -> None:
         torch.manual_seed(seed)
@@ -85,13 +94,14 @@ class Run:
         return np.interp(times, np.take(clock, places), losses).tolist()
 
     def _mean_weights(self, step: int) -> Tensor:
-        return mean_over_ranks(self.snapshots[step]) if step % self.setting.H else self.snapshots[step]
+        are_equal = self.setting.entrant != PLAN and step % self.setting.H == 0
+        return self.snapshots[step] if are_equal else mean_over_ranks(self.snapshots[step])
 
 
 def mean_over_ranks(values: Tensor) -> Tensor:
     total = values.clone()
     dist.all_reduce(total)
-    return total / HOSTS
+    return total / dist.get_world_size()
 
 
 @torch.no_grad()
@@ -100,4 +110,4 @@ def held_out_loss(weights: Tensor) -> float:
     model = Transformer()
     nn.utils.vector_to_parameters(weights, model.parameters())
     _, held_out = read_text()
-    return model(held_out[dist.get_rank() :: HOSTS]).item()
+    return model(held_out[dist.get_rank() :: dist.get_world_size()]).item()

@@ -29,7 +29,7 @@ import verify_rates as vr
 from verify_rates._training import buffers
 
 H, LEARNING_RATE, TAU, SHARE = 8, 1e-3, 2, 0.01
-WARM_STEPS, TIMED_STEPS, REPEATS = 2 * H + 2, 2 * H, 3
+REPEATS = 3
 SMALL, USUAL, LARGE = 112, 512, 1616  # widths, for 1.2M, 25M and 251M weights
 NOISE_ENTRIES = 2**20
 CASES = {
@@ -38,6 +38,8 @@ CASES = {
     "delayed top-k": ("dd_ef_sgd", {"tau": TAU}, f"topk:{SHARE:.0%}"),
 }
 WIRE_DTYPES = {"ours": None, "ours in 8 bits": torch.int8}
+
+Case = tuple[str, dict[str, float], str | None]  # a method, its hyper-parameters and its compressor
 
 
 def transformer_shapes(w: int) -> list[tuple[int, ...]]:
@@ -115,9 +117,9 @@ def fill(v: Tensor, noise: Tensor, draws: random.Random) -> None:
         torch.mul(noise[draws.randrange(NOISE_ENTRIES) :][: len(piece)], draws.uniform(1, 1.1), out=piece)
 
 
-def train(case: str, loop: str, width: int) -> dict[str, float]:
+def train(case: Case, loop: str, width: int) -> dict[str, float]:
     """Memory and bytes are multiples of the weights' size in float32."""
-    (method, hyper, compressor), shapes = CASES[case], transformer_shapes(width)
+    (method, hyper, compressor), shapes = case, transformer_shapes(width)
     sizes = list(map(math.prod, shapes))
     noise = torch.randn(2 * NOISE_ENTRIES, generator=torch.Generator().manual_seed(0))
     gc.collect()
@@ -136,8 +138,10 @@ def train(case: str, loop: str, width: int) -> dict[str, float]:
         optimizer = vr.torch_optimizer(method, tensors, {"lr": LEARNING_RATE} | hyper, **options)
     step = optimizer.step if optimizer else partial(next, BY_HAND[method](x, g, tensors))
 
+    timed_steps = max(2 * H, hyper.get("H", 1))  # whole rounds
+    warm_steps = 2 * hyper.get("H", H) + 2
     draws, clock, for_gradients = random.Random(dist.get_rank()), [], 0.0
-    for _ in range(WARM_STEPS + TIMED_STEPS):
+    for _ in range(warm_steps + timed_steps):
         began = time.thread_time()
         fill(g, noise, draws)
         for_gradients += time.thread_time() - began
@@ -145,7 +149,7 @@ def train(case: str, loop: str, width: int) -> dict[str, float]:
         clock.append(time.process_time() - for_gradients)
     row = {
         "weights": len(x),
-        "cpu_seconds": (clock[-1] - clock[WARM_STEPS - 1]) / TIMED_STEPS,
+        "cpu_seconds": (clock[-1] - clock[warm_steps - 1]) / timed_steps,
         "peak": (memory("VmHWM") - memory_before) / x.nbytes,
     }
     if optimizer:
@@ -155,7 +159,7 @@ def train(case: str, loop: str, width: int) -> dict[str, float]:
     return row
 
 
-def run(case: str, loop: str, width: int, n: int) -> dict[str, float]:
+def run(case: Case, loop: str, width: int, n: int) -> dict[str, float]:
     """The largest peak among n new ranks, and the means of their other figures."""
 
     def work() -> dict[str, float]:
@@ -173,7 +177,15 @@ def measure() -> Iterator[Row]:
     runs = [(case, loop, USUAL, 2) for case in CASES for loop in REPEATS * ["by hand", "ours"]]
     runs += [("DiLoCo", "ours in 8 bits", USUAL, 2), *(("DiLoCo", "ours", width, 1) for width in (USUAL, LARGE))]
     for case, loop, width, n in runs:
-        yield {"case": case, "loop": loop, "width": width, "ranks": n} | run(case, loop, width, n)
+        yield {"case": case, "loop": loop, "width": width, "ranks": n} | run(CASES[case], loop, width, n)
+
+
+def cells(ours: dict[str, float], other: dict[str, float]) -> tuple[str, str]:
+    times, peaks = [1000 * r["cpu_seconds"] for r in (ours, other)], (ours["peak"], other["peak"])
+    return (
+        f"{times[0]:.0f} / {times[1]:.0f} = {times[0] / times[1]:.2f}",
+        f"{peaks[0]:.1f} / {peaks[1]:.1f} = {peaks[0] / peaks[1]:.2f}",
+    )
 
 
 def table() -> Iterator[tuple[str, ...]]:
@@ -182,13 +194,6 @@ def table() -> Iterator[tuple[str, ...]]:
     def medians(case: str, loop: str, width: int = USUAL, n: int = 2) -> dict[str, float]:
         runs = [r for r in rows if (r["case"], r["loop"], r["width"], r["ranks"]) == (case, loop, width, n)]
         return {key: median(r.get(key, 0) for r in runs) for key in ("cpu_seconds", "peak", "bytes")}
-
-    def cells(ours: dict[str, float], other: dict[str, float]) -> tuple[str, str]:
-        times, peaks = [1000 * r["cpu_seconds"] for r in (ours, other)], (ours["peak"], other["peak"])
-        return (
-            f"{times[0]:.0f} / {times[1]:.0f} = {times[0] / times[1]:.2f}",
-            f"{peaks[0]:.1f} / {peaks[1]:.1f} = {peaks[0] / peaks[1]:.2f}",
-        )
 
     yield "ratio", "CPU time of a step, ms", "peak memory, in sizes of the model", "bytes"
     for case in CASES:

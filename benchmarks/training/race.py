@@ -12,7 +12,7 @@ from functools import partial
 import numpy as np
 import torch
 import torch.distributed as dist
-from entrants import DDP, PERIODIC, PLAN, Run, Setting, mean_over_ranks
+from entrants import ALONE, ENTRANTS, FREE_DDP, PERIODIC, PLAN, Run, Setting, mean_over_ranks
 from network import slow_network
 from processes import common_start, on_ranks
 from results import Row, read_rows
@@ -25,7 +25,10 @@ SNAPSHOT_STEPS = 64  # at most, in periodic averaging; a line between its rare a
 
 def tuned(entrant: str) -> Setting:
     """Return the best setting of the stored tuning, provided that plan still prints the line that was tuned."""
-    best = min((row for row in read_rows("tuning") if row["entrant"] == entrant), key=lambda row: row["loss"])
+    rows = [row for row in read_rows("tuning") if row["entrant"] == entrant]
+    if not rows:
+        raise RuntimeError(f"{entrant} is not tuned; run the tuning first.")
+    best = min(rows, key=lambda row: row["loss"])
     if best["line"] != candidates(entrant, CpuSeconds(best["gradient"], best["update"]))[0].line:
         raise RuntimeError("plan now prints another line; run the tuning again.")
     return Setting(*(best[name] for name in Setting._fields))
@@ -48,13 +51,22 @@ def train(setting: Setting, seed: int, last_round: c_double) -> Row:
     return {"losses": run.losses_at(TIMES, clock), "rounds": steps / setting.H}
 
 
+def fill_kernel_cache(setting: Setting) -> None:
+    """Only a machine's first run compiles, so all seeds race as later ones.  Loading the code stays on the clock."""
+    run = Run(setting, seed=0)
+    run.take_steps(4 * setting.H)
+    run.finish()
+
+
 def measure() -> Iterator[Row]:
     read_text()  # before the ranks are forked, and their clocks run
-    settings = [tuned(entrant) for entrant in (PLAN, PERIODIC, DDP)]
+    settings = [tuned(entrant) for entrant in ENTRANTS]
+    on_ranks(partial(fill_kernel_cache, tuned(PLAN)), HOSTS)
     with slow_network(HOSTS, LINK) as network:
         for seed in RACE_SEEDS:
             for setting in settings:
                 last_round = multiprocessing.RawValue(c_double, math.inf)
-                ranks = on_ranks(partial(train, setting, seed, last_round), HOSTS, network.host)
+                host = None if setting.entrant in (ALONE, FREE_DDP) else network.host
+                ranks = on_ranks(partial(train, setting, seed, last_round), setting.ranks, host)
                 means = {key: np.mean([rank[key] for rank in ranks], axis=0).round(4).tolist() for key in ranks[0]}
                 yield setting._asdict() | {"seed": seed} | means

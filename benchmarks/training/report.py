@@ -6,10 +6,11 @@ import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 
+import lines
 import numpy as np
 import overhead
 import prices
-from entrants import DDP, PERIODIC, PLAN
+from entrants import ALONE, DDP, FREE_DDP, PLAN
 from matplotlib.figure import Figure
 from network import Link
 from race import TIMES
@@ -18,7 +19,7 @@ from task import BUDGET, HOSTS, LINK, RACE_SEEDS, WEIGHTS
 
 DOCS = Path(__file__).parents[2] / "docs"
 PRICE_TOLERANCE = 0.15
-COLOURS = {PLAN: "#0072B2", PERIODIC: "#D55E00", DDP: "#333333"}
+COLOURS = ("#0072B2", "#D55E00", "#333333", "#999999", "#009E73")
 SHOWN_TIMES = (4, 9, 14)  # the places of the thirds of the budget
 
 
@@ -44,18 +45,24 @@ def table_of_ratios() -> Iterator[tuple[str, ...]]:
     yield "load average", f"{min(loads)} to {max(loads)}"
 
 
+def raced_entrants() -> list[str]:
+    return list(dict.fromkeys(row["entrant"] for row in read_rows("race")))
+
+
 def runs_of(entrant: str) -> list[Row]:
     return [row for row in read_rows("race") if row["entrant"] == entrant]
 
 
 def describe(run: Row) -> str:
-    return f"{run['batches']} batches a step" if run["entrant"] == DDP else f"H = {run['H']}"
+    if run["entrant"] in (DDP, FREE_DDP, ALONE):
+        return "1 batch a step" if run["batches"] == 1 else f"{run['batches']} batches a step"
+    return f"H = {run['H']}"
 
 
 def table_of_race() -> Iterator[tuple[str, ...]]:
     times = [f"loss at {TIMES[k]:g} s" for k in SHOWN_TIMES]
     yield "entrant", "settings", *times, "its range over seeds", "batches", "time of a round / its price"
-    for entrant in COLOURS:
+    for entrant in raced_entrants():
         runs = runs_of(entrant)
         first, losses = runs[0], np.array([run["losses"] for run in runs])
         rounds = np.mean([run["rounds"] for run in runs])
@@ -77,7 +84,7 @@ def markdown(table: Iterable[tuple[str, ...]]) -> str:
 def curves() -> Figure:
     figure = Figure(figsize=(8, 4.4), layout="constrained")
     axes = figure.subplots()
-    for entrant, colour in COLOURS.items():
+    for entrant, colour in zip(raced_entrants(), COLOURS, strict=False):
         runs = runs_of(entrant)
         losses = np.array([run["losses"] for run in runs])
         label = f"{losses[:, -1].mean():.2f}  {entrant} ({describe(runs[0])})"
@@ -97,7 +104,7 @@ def write() -> None:
     """Each table replaces the one that begins with the same cell."""
     curves().savefig(DOCS / "figures" / "training.png", dpi=150)
     page = DOCS / "findings" / "training.md"
-    for table in (table_of_race, table_of_ratios, overhead.table):
+    for table in (table_of_race, table_of_ratios, overhead.table, lines.table):
         rows = list(table())
         print(markdown(rows))
         former = rf"(?m)^\| {re.escape(rows[0][0])} \|.*\n(\|.*\n)+"

@@ -1,7 +1,7 @@
 """Tune every entrant for the least held-out loss at the end of the budget.
 
 The runs are those of the race, but on the loopback interface.  Their clock is the price of a round at the CPU time of
-a batch, so the tuning needs no idle machine.  All entrants get the same search, on one seed that the race does not use.
+a batch, so only its timing needs an idle machine.  All entrants get the same search, on a seed that the race leaves out.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from functools import partial
 from typing import NamedTuple
 
 import numpy as np
-from entrants import DDP, PERIODIC, PLAN, Run, Setting, adam
+from entrants import ALONE, DDP, ENTRANTS, FREE_DDP, PERIODIC, PLAN, Run, Setting, adam
 from processes import on_ranks
 from results import Row
 from task import (
@@ -34,6 +34,7 @@ import verify_rates as vr
 TCP_PAYLOAD = 1448 / 1514  # of an Ethernet frame
 NETWORK = {"n": HOSTS, "latency": LINK.latency, "bandwidth": TCP_PAYLOAD * LINK.bandwidth}
 TIMED_STEPS = 200
+STRIDE = 16  # steps that count as a round of a yardstick; a snapshot after each step would slow it
 
 
 class CpuSeconds(NamedTuple):
@@ -66,6 +67,10 @@ def candidates(entrant: str, cpu: CpuSeconds) -> list[Setting]:
         return [Setting(DDP, 0, on_gloo(B * cpu.gradient + cpu.update, "fp16"), batches=B) for B in ACCUMULATIONS]
     if entrant == PERIODIC:
         return [Setting(PERIODIC, 0, on_gloo(H * sum(cpu), "fp32"), H) for H in PERIODS]
+    if entrant == ALONE:
+        return [Setting(ALONE, 0, STRIDE * sum(cpu), STRIDE)]
+    if entrant == FREE_DDP:  # with no wait to save, a long accumulation only loses steps
+        return [Setting(FREE_DDP, 0, STRIDE * (B * cpu.gradient + cpu.update), STRIDE, B) for B in ACCUMULATIONS[:3]]
     plan = vr.plan(compute=sum(cpu), size=f"{WEIGHTS}:fp32", **NETWORK)
     advice = plan.utilisation.advice
     return [Setting(PLAN, 0, advice.seconds, advice.batches, line=plan.next_step.optimizer)]
@@ -89,7 +94,7 @@ def search(entrant: str, cpu: CpuSeconds) -> Iterator[Row]:
     untried = [(len(settings) // 2, len(LEARNING_RATES) // 2)]
     while untried:
         point = untried[0]
-        losses[point] = float(np.mean(on_ranks(partial(final_loss, grid[point]), HOSTS)))
+        losses[point] = float(np.mean(on_ranks(partial(final_loss, grid[point]), grid[point].ranks)))
         yield grid[point]._asdict() | cpu._asdict() | {"loss": losses[point]}
         i, j = min(losses, key=losses.get)
         neighbours = (i, j + 1), (i, j - 1), (i + 1, j), (i - 1, j)
@@ -98,5 +103,5 @@ def search(entrant: str, cpu: CpuSeconds) -> Iterator[Row]:
 
 def tune() -> Iterator[Row]:
     cpu = time_batch()
-    for entrant in (DDP, PERIODIC, PLAN):
+    for entrant in ENTRANTS:
         yield from search(entrant, cpu)
