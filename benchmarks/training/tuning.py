@@ -1,7 +1,7 @@
 """Tune every entrant for the least held-out loss at the end of the budget.
 
 The runs are those of the race, but on the loopback interface.  Their clock is the price of a round at the CPU time of
-a batch, so only its timing needs an idle machine.  All entrants get the same search, on a seed that the race leaves out.
+a batch, so only that needs an idle machine.  All entrants get the same search, on one seed that the race does not use.
 """
 
 from __future__ import annotations
