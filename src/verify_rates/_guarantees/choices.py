@@ -5,7 +5,6 @@ A bound chooses them if one reaches the target.  Otherwise short runs do, so tha
 
 from __future__ import annotations
 
-import itertools
 import math
 import re
 from collections.abc import Sized
@@ -164,10 +163,12 @@ def _by_runs(experiment: Experiment, trial: History, affordable: int) -> _Propos
     hyper, shares = {}, {}
     if name:
         shares = {rate: final_share({name: rate}) for rate in TRIED_RATES}
-        for decade in itertools.takewhile(lambda _: min(shares.values()) >= 1, range(1, DECADES)):
+        for decade in range(1, DECADES):
+            if min(shares.values()) <= 1:  # some run does not rise
+                break
             smaller = float(f"{TRIED_RATES[-1]}e-{decade}")
             shares[smaller] = final_share({name: smaller})
-        hyper = {name: min(shares, key=lambda rate: (shares[rate], rate))}
+        hyper = {name: min(shares, key=shares.__getitem__)}
     reached = min(shares.values()) if name else final_share({})
     # Only a known minimum promises that a longer run can reach the target.
     if share_of(trial) < reached < 1 and experiment._problem.constants.x_star is not None:
