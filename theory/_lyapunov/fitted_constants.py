@@ -12,26 +12,13 @@ reaches a target soonest goes to the independent checker.
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import replace
 
-from verify_rates.theory._lyapunov.job import checked_question
-from verify_rates.theory._lyapunov.proof.rate_choice import Bounds, Goal
-from verify_rates.theory._lyapunov.rate_answer import rate_of
 from verify_rates.theory._lyapunov.rate_result import Rate
-from verify_rates.theory._lyapunov.rounds.round_question import with_smooth_samples
-from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._lyapunov.rounds.summed_round import summed_question
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
+from verify_rates.theory._lyapunov.to_target import ToTarget
 
-ACCURACY = 1e-3  # relative, of the rounds
 SHORT_QUEUE = 2  # up to this delay, the single items cost no more than their sum
-
-
-@dataclass(frozen=True)
-class _RoundOfTheorem(ScriptedRound):
-    @property
-    def keeps_sums(self) -> bool:
-        return self.has_queue and getattr(self.question.hyper, "tau", 0) > SHORT_QUEUE
 
 
 def refitted(
@@ -42,13 +29,14 @@ def refitted(
     A linear rate makes this share of the progress on the slowest quadratic.
     Errors: Unsupported or UsageError, if ``rate`` refuses these values.
     """
-    asked, take = checked_question(theorem.method, dict(hyper), problem, theorem.question.measure, theorem.take)
-    question = with_smooth_samples(asked)
-    if theorem.said.every_H and hyper["H"] > 1:
-        question = summed_question(question, int(hyper["H"]))
-    kind = _RoundOfTheorem if "tau" in theorem.parameters else ScriptedRound
-    one_matrix = "one matrix" in (theorem.certificate or {})
-    bounds = Bounds(kind(question, one_matrix=one_matrix), take, Goal(target=target))
-    proof = bounds.hastily(share if take == "last" else 0, accuracy=ACCURACY)
-    rate = rate_of(bounds, dict(hyper), [proof]) if proof else None
-    return rate if rate and rate.checked else None
+    asked = ToTarget.of(theorem.method, dict(hyper), problem, theorem.question.measure, theorem.take, target)
+    job = replace(
+        asked.job,
+        as_claimed=True,
+        step_by_step=True,
+        one_matrix="one matrix" in (theorem.certificate or {}),
+        sums_round=bool(theorem.said.every_H) and hyper["H"] > 1,
+        sums_queue="tau" in theorem.parameters and hyper["tau"] > SHORT_QUEUE,
+    )
+    rate = replace(asked, job=job).at_share(share if theorem.take == "last" else 0)
+    return rate if rate.checked else None

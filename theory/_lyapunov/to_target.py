@@ -29,6 +29,7 @@ from verify_rates.theory._lyapunov.rounds.round_question import with_smooth_samp
 
 LONGEST = 10  # steps of a round, or items of a queue, that are treated one by one
 SHARES_OF_LAST = (0.99, 0.85, 0.65, 0.45, 0.15)
+SHARE_OF_LOW_FLOOR = 0.3
 SHARES_OF_MEAN = (0.5, 0.2)  # the weights of textbooks, with q = 1 - gamma mu, have the share 1/2
 FLAT_WEIGHTS = 0.1  # up to this progress in all rounds together, weights save under 3 % of them
 
@@ -94,7 +95,7 @@ class ToTarget:
                 return self.failure
             for job in self.job.attempts(self.hyper):
                 bounds = self.bounds if job is self.job else job.bounds(self.hyper)
-                proofs = _of_last_state(bounds) if job.take is Take.LAST else _of_mean(bounds)
+                proofs = _of_last_state(bounds, self.fewest_rounds) if job.take is Take.LAST else _of_mean(bounds)
                 answer = rate_of(bounds, self.hyper, sorted(proofs, key=job.goal.cost))
                 if answer.ok or job.sums_round or job.sums_queue:
                     break
@@ -105,21 +106,27 @@ class ToTarget:
         return answer
 
 
-def _of_last_state(bounds: Bounds) -> list[Proof | None]:
-    """Try ever slower factors, until the bounds get worse."""
+def _of_last_state(bounds: Bounds, fewest_rounds: float) -> list[Proof | None]:
+    """Try ever slower factors, until the bounds get worse, or quadratics show that they will."""
     proofs: list[Proof | None] = [None]
     for share in SHARES_OF_LAST:
+        if fewest_rounds / share >= bounds.goal.cost(proofs[-1]):
+            break
         proofs.append(bounds.hastily(share, accuracy=TUNING_ACCURACY))
         if bounds.goal.cost(proofs[-1]) > bounds.goal.cost(proofs[-2]):
             break
-    return proofs if any(proofs) else [replace(bounds, goal=Goal()).hastily(share, accuracy=TUNING_ACCURACY)]
+    return proofs if any(proofs) else [_with_low_floor(bounds, SHARE_OF_LOW_FLOOR)]
+
+
+def _with_low_floor(bounds: Bounds, share: float) -> Proof | None:
+    return replace(bounds, goal=Goal()).hastily(share, accuracy=TUNING_ACCURACY)
 
 
 def _of_mean(bounds: Bounds) -> list[Proof | None]:
     """Try equal weights first.  They have a proof whenever others do, and the least floor."""
     plain = bounds.hastily(0, accuracy=TUNING_ACCURACY)
     if plain is None:
-        return [replace(bounds, goal=Goal()).hastily(0, accuracy=TUNING_ACCURACY)]
+        return [_with_low_floor(bounds, 0)]
     rounds = bounds.goal.cost(plain)
     if bounds.may_weigh and rounds > 1 and rounds * (1 - bounds.likely_factor) > FLAT_WEIGHTS:
         for share in SHARES_OF_MEAN:

@@ -10,6 +10,7 @@ proves a last iterate only where the mean reaches the target, and where quadrati
 from __future__ import annotations
 
 import enum
+import itertools
 import math
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
@@ -49,6 +50,7 @@ FAR_BEHIND = 2  # a larger learning rate whose mean is so many times slower than
 STALLED = 0.9  # a floor that keeps this share has stopped falling
 ETA_DIVISOR, LEAST_ETA = 5, 1e-4
 ALL_WORK, WORK_ON_MEANS, WORK_ON_LAST = 20, 9, 5  # in counted seconds; the last is for one proof
+WORK_UPWARDS = 10  # a comparison searches for several settings
 INCURABLE = (Obstacle.CONSENSUS, Obstacle.BOUNDED_STEP, Obstacle.GRADIENTS)  # by a smaller learning rate
 OUT_OF_WORK = "the search reached its limit of work; a given learning rate gets a longer one"
 REFUSALS = (Unmet, Unsupported, UsageError)
@@ -114,6 +116,23 @@ def tuned_bound(
         raise
     except REFUSALS as why:
         return Bounds({}, None, None, str(why).rstrip("."))
+
+
+def tuned_upwards(setup: Setup, of_run: ClassOfRun, form: Form, target: float) -> Rate | None:
+    """Return the best quick bound in this class, given that a looser proof covers the setup's learning rate.
+
+    Failures cost the most.  So this search walks up the round values, and has a bound whenever its work runs out.
+    """
+    best, fewest = None, math.inf
+    work = ALL_WORK if "delays" in of_run.arguments else WORK_UPWARDS  # each delay has an inequality of its own
+    with suppress(*REFUSALS), at_most(work):
+        values = _round_values(LONGEST_STEP / cast(float, of_run.arguments["L"]))
+        for gamma in sorted(value for value in values if value >= cast(float, setup.hyper["gamma"])):
+            proved = prove_quickly(replace(setup, hyper=setup.hyper | {"gamma": gamma}), of_run, form, target)
+            if proved.rounds_to(target) >= fewest:
+                break
+            best, fewest = proved, proved.rounds_to(target)
+    return best
 
 
 def learning_rate_name(setup: Setup) -> str | None:
@@ -234,6 +253,9 @@ class _Search:
         if self.of_run.strongly_convex:
             with suppress(*REFUSALS), at_most(WORK_ON_MEANS):
                 list(_descend(lambda gamma, _: self.mean(gamma), largest, self.target))
+                for gamma, larger in itertools.pairwise(reversed(_round_values(largest))):
+                    if gamma in self.means and self.means[gamma] is self.fastest(self.means.values()):
+                        self.mean(larger)  # the descent may have jumped over it
                 question = questions_of(self.setup, self.of_run, self.form, self.target)[0]
                 if question.summed() is question:  # then a bound on the last iterate implies one on the mean
                     slow = FAR_BEHIND * self.rounds(self.fastest(self.means.values()))
@@ -272,14 +294,19 @@ class _Search:
         return Bounds({}, None, None, why, self.remedy_for_floor(lowest))
 
 
+def _round_values(largest: float) -> list[float]:
+    top = math.floor(math.log10(largest or 1))
+    values = (float(f"{digit}e{top - decade}") for decade in range(DECADES + 1) for digit in (5, 2, 1))
+    return [value for value in values if value <= largest]
+
+
 def _descend(prove: Callable[[float, float], Rate | None], largest: float, target: float) -> Iterator[Rate]:
     """Yield the bounds at ever smaller round learning rates, for as long as they may reach the target sooner.
 
     ``prove`` gets a learning rate and the rounds to beat.  It returns None if it rules that out without a solve.
     """
-    top = math.floor(math.log10(largest or 1))
     proofs, fewest, excess = 0, math.inf, math.inf
-    for gamma in (float(f"{digit}e{top - decade}") for decade in range(DECADES + 1) for digit in (5, 2, 1)):
+    for gamma in _round_values(largest):
         if gamma > largest:
             continue
         doing(f"looking for a bound at the learning rate {gamma:g}")

@@ -7,7 +7,7 @@ Each number is rounded so that the class grows, and the independent checker acce
 
 ``Fitter.best`` begins at the settings and the step size that the theorem prefers.  It then changes gamma, the batches
 B, or both, for as long as that saves time.  H, tau and delta stay.  All step sizes lie on one grid, so the networks
-share most of their proofs.
+share most of their proofs.  ``Fitter.sharpened`` hands the best choice to the search of ``guarantee``.
 
 Each proof gives ``error after k rounds <= start * factor^k + floor``, or ``start/k + floor`` without a linear rate.
 The floor comes from noise and heterogeneity, so a shorter step or a larger batch lowers it.  The result is a
@@ -18,6 +18,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from decimal import ROUND_CEILING, ROUND_FLOOR
 from typing import NamedTuple, cast
@@ -27,14 +28,18 @@ import sympy as sp
 from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.promises import Promise
-from verify_rates._guarantees.assumptions import Arguments, noise_at_minimiser
+from verify_rates._compare.theory.rates import setup_of
+from verify_rates._guarantees.assumptions import Arguments, ClassOfRun, noise_at_minimiser
+from verify_rates._guarantees.tuned_bound import tuned_upwards
 from verify_rates._pricing.settings import BATCHES, DELTA, Choice, batches_of, hyper_parameters
 from verify_rates._support.significant_digits import round_towards
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.theory._lyapunov.fitted_constants import refitted
+from verify_rates.theory._lyapunov.fitted_constants import SHORT_QUEUE, refitted
 from verify_rates.theory._lyapunov.proof.rate_choice import rounds_to
+from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
+from verify_rates.theory._lyapunov.to_target import LONGEST
 
 STEP_SIZES_PER_OCTAVE = 3  # the best one between two of them saves at most 1.4 % of the steps
 # A linear rate must be chosen before its proof is solved.  These are the candidates for its progress in a round,
@@ -154,6 +159,32 @@ class Fitter:
                 moves.insert(0, move)  # a move that has gained is tried first from now on
         return best.choice, self._promise(best)
 
+    def sharpened(self, choice: Choice, promise: Promise) -> Promise:
+        """Return the bound that ``guarantee``'s search finds in the theorem's class, or else the given one.
+
+        That search treats local steps and late messages one by one, where the theorem's proof takes their sums.
+        """
+        tester, task, settings = self.bounded.tester, self.bounded.entrant.task, self.bounded.complete(choice)
+        if settings.get("H", 1) == 1 and not SHORT_QUEUE < settings.get("tau", 0) <= LONGEST:
+            return promise
+        symbols = tester.symbol_values(self._constants, settings)
+
+        def search() -> Promise:
+            arguments = cast(Arguments, _assumptions_at(self.theorem, symbols))
+            arguments |= self._growing_noise(_Trial(choice, 0))
+            of_run = ClassOfRun(arguments, self._first_error, task.convex, self._has_linear_rate)
+            setup = replace(setup_of(tester.runner, task, settings, promise.gamma), method=self.theorem.method)
+            form = str(self.theorem.question.measure), Take(self.theorem.take)
+            rate = tuned_upwards(setup, of_run, form, self.eps)
+            if not (rate and rate.checked):
+                return promise
+            return Promise(rate.hyper["gamma"], rate.rounds_to(self.eps) * rate.steps_per_round)
+
+        key = tester.runner.cache_key("sharpened", task, self._seal, settings, symbols, promise, self.eps)
+        with suppress(Unsupported):
+            return Promise(*tester.runner.cache.get(key, search))
+        return promise
+
     def _first_trial(self, choice: Choice, step: int) -> _Trial:
         """Return the trial with the fastest linear rate that has a proof at this step size."""
         trials = [_Trial(choice, step, index) for index in range(len(PROGRESSES) if self._has_linear_rate else 1)]
@@ -196,6 +227,15 @@ class Fitter:
         return self.bounded.entrant.task.values
 
     @property
+    def _first_error(self) -> float:
+        """The first gap F0 without convexity, and else the first squared distance D."""
+        return self._constants["F0" if self.theorem.problem["functions"] == "smooth" else "D"]
+
+    @property
+    def _seal(self) -> str:
+        return str((self.theorem.certificate or {})["sha256"])
+
+    @property
     def _has_linear_rate(self) -> bool:
         """Whether the theorem bounds the last iterate, and not a mean over the rounds."""
         return self.theorem.take == "last"
@@ -227,18 +267,15 @@ class Fitter:
         noise = self._growing_noise(trial)
 
         def solve() -> _Proved:
-            # The first gap F0 without convexity, and else the first squared distance D.
-            first_error = self._constants["F0" if self.theorem.problem["functions"] == "smooth" else "D"]
             try:
-                problem = _assumptions_at(self.theorem, symbols) | {"initial_value": first_error, **noise}
+                problem = _assumptions_at(self.theorem, symbols) | {"initial_value": self._first_error, **noise}
                 rate = refitted(self.theorem, hyper, problem, self.eps, PROGRESSES[trial.progress])
             except (Unsupported, UsageError):
                 return _Proved()
-            return _Proved.of(rate, self.eps, first_error) if rate else _Proved()
+            return _Proved.of(rate, self.eps, self._first_error) if rate else _Proved()
 
-        proof = (self.theorem.certificate or {})["sha256"]
         key = tester.runner.cache_key(
-            "fitted", bounded.entrant.task, proof, hyper, symbols, noise, trial.progress, self.eps
+            "fitted", bounded.entrant.task, self._seal, hyper, symbols, noise, trial.progress, self.eps
         )
         return _Proved(*tester.runner.cache.get(key, solve))
 
@@ -265,7 +302,7 @@ def _assumptions_at(theorem: Theorem, symbols: Mapping[str, float]) -> dict[str,
         elif name == "mixing":
             low, high = map(evaluate, cast("tuple[sp.Expr, sp.Expr]", assumed))
             arguments[name] = low, high
-        elif name == "functions":
+        elif name in ("functions", "delays"):
             arguments[name] = assumed
         else:
             raise Unsupported(f"its theorem assumes {name}")
