@@ -119,3 +119,9 @@ def test_a_certificate_for_rand_k_is_confirmed_only_with_its_share():
     certificate["about"]["method"] = "cgd_with_randk_1_of_3"
     with pytest.raises(Refused):
         confirm_rate(certificate)
+
+
+def test_a_start_at_the_minimiser_has_no_target_and_keeps_its_bound():
+    problem = vr.get_problem("quadratic", sigma2=0.1)
+    found, _, _ = bounds_of("gd", problem, {"gamma": 0.5}, x0=problem.constants.x_star)
+    assert found.last.statement["initial_value"] == 0 < found.last.floor

@@ -12,6 +12,7 @@ search     ``find_theorem/`` proposes a theorem in letters, and ``prove_theorem/
 statement  ``state_theorem/`` words what the checker accepted.  ``proof_text/`` writes V for the page.
 answer     ``job`` chooses the prover, and ``rate_answer`` makes the ``Rate`` of ``rate_result``.
            ``gate`` has the independent checker accept it, and words it from what was accepted.
+           ``to_target`` makes quick bounds for searches over the step size.
            ``schedules/`` answers for steps that change with t, and ``noiseless/`` for the older doors.
 =========  ===================================================================================================
 """

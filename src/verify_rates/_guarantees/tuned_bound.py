@@ -15,7 +15,7 @@ import math
 from collections.abc import Callable, Collection, Iterator
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import NamedTuple, cast
 
 from verify_rates._experiment.runs import TRIAL_RATE
@@ -49,7 +49,7 @@ MEAN_MUST_GAIN = 2  # the last iterate decides, unless the mean is so many times
 FAR_BEHIND = 2  # a larger learning rate whose mean is so many times slower than the best is given up
 STALLED = 0.9  # a floor that keeps this share has stopped falling
 ETA_DIVISOR, LEAST_ETA = 5, 1e-4
-ALL_WORK, WORK_ON_MEANS, WORK_ON_LAST = 20, 9, 5  # in counted seconds; the last is for one proof
+ALL_WORK, WORK_ON_MEANS, WORK_ON_LAST = 20, 9, 6  # in counted seconds; the last is for one proof
 WORK_UPWARDS = 10  # a comparison searches for several settings
 INCURABLE = (Obstacle.CONSENSUS, Obstacle.BOUNDED_STEP, Obstacle.GRADIENTS)  # by a smaller learning rate
 OUT_OF_WORK = "the search reached its limit of work; a given learning rate gets a longer one"
@@ -108,7 +108,8 @@ def tuned_bound(
         if name not in open_names:
             return search.at_given_rate(forms, rounds)
         with at_most(ALL_WORK):
-            found = search.tuned(may_lower_eta="eta" in open_names and "mixing" in of_run.arguments)
+            has_gossip_step = "eta" in setup.hyper and "mixing" in of_run.arguments
+            found = search.tuned(may_lower_eta=has_gossip_step and "eta" in open_names)
             if not (found.hyper or of_run.convex or len(forms) == 1):
                 found = replace(search, form=forms[1]).tuned(may_lower_eta=False)
         return found
@@ -190,12 +191,15 @@ class _Search:
 
     def last(self, gamma: float, work: float = WORK_ON_LAST) -> Rate:
         """Ask ``rate``.  Once that has been too costly, make the bounds for the target alone."""
+        by_rate = partial(prove_rate, self.at(gamma), self.of_run, [self.form], None, self.target, hasty=True)
         if gamma not in self.lasts and not self.is_costly:
             with at_most(work):
-                self.lasts[gamma] = prove_rate(self.at(gamma), self.of_run, [self.form], None, self.target, hasty=True)
+                self.lasts[gamma] = by_rate()
         if gamma not in self.lasts:
             self.is_costly = True
-            self.lasts[gamma] = prove_quickly(self.at(gamma), self.of_run, self.form, self.target)
+            quick = prove_quickly(self.at(gamma), self.of_run, self.form, self.target)
+            may_be_missed = not quick.ok and gamma in self.means and self.means[gamma].ok
+            self.lasts[gamma] = by_rate() if may_be_missed else quick
         return self.lasts[gamma]
 
     def promising_last(self, gamma: float, to_beat: float) -> Rate | None:
@@ -208,8 +212,12 @@ class _Search:
 
     def at_given_rate(self, forms: list[Form], rounds: int | None) -> Bounds:
         gamma = cast(float, self.setup.hyper.get(self.name, 0.0))
-        proved = prove_rate(self.setup, self.of_run, forms, rounds, None if rounds else self.target)
-        found = Bounds({}, proved if proved.ok else None, self.averaged(gamma), why_no_bound(proved))
+        has_target = 0 < self.target < math.inf
+        proved = prove_rate(self.setup, self.of_run, forms, rounds, self.target if has_target and not rounds else None)
+        found = Bounds({}, proved if proved.ok else None, None, why_no_bound(proved))
+        if not has_target:
+            return found
+        found = found._replace(averaged=self.averaged(gamma))
         form = proved.statement["measure"], self.form[1]
         own = replace(self, form=form, wants_mean=False) if proved.ok and form != self.form else self
         if min(own.rounds(proved), self.rounds(found.averaged)) < math.inf or proved._obstacle in INCURABLE:

@@ -31,7 +31,7 @@ from verify_rates.theory._sdp.precise.balls import doubles, working
 from verify_rates.theory._sdp.status import SolveStatus
 from verify_rates.theory._sdp.work_limit import spend
 
-WORK_OF_STEP, WORK_OF_ENTRY, WORK_OF_READING = 2.5e-3, 1.9e-7, 1e-5  # counted seconds; the last two are for each entry
+WORK_OF_STEP, WORK_OF_ENTRY, WORK_OF_READING = 2e-3, 1.9e-7, 1e-5  # counted seconds; the last two are for each entry
 BITS = 512
 MAX_ITERATIONS = 250  # along the path
 ITERATIONS_PER_DIGIT = 6  # of a residual that is removed
