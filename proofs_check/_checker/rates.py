@@ -91,7 +91,7 @@ class Rate(Subject):
             self._check_factors()
         elif self.factors != [1]:
             may_weigh = self.take == "mean" and "parameters" not in data and not self.first_rounds
-            _need(may_weigh, "a mean has the factor 1, unless it is over equal rounds and at numbers")
+            _need(may_weigh, "a mean has the factor 1, unless it is over equal rounds and has no parameters")
             _need(len(self.factors) == 1 and 0 < self.factors[0] < 1, "a weighted mean has one factor between 0 and 1")
         if self.problem.is_directed:  # "slow" in ``steps/directed_graphs.py``
             is_slow = len(self.factors) == 1 and self.factors[0] >= self.problem.fade

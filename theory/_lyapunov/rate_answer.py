@@ -44,7 +44,7 @@ from verify_rates.theory._symbolic.vectors.algebra import ZERO
 from verify_rates.theory._symbolic.vectors.hints import Hint
 
 OFFSET_INTO_FLOOR = Fraction(1, 1000)  # an offset below this share of the floor is added to it
-NONE_FOUND = "no Lyapunov function was found, which does not show divergence."
+NONE_FOUND = "no Lyapunov function was found, which does not show divergence"
 AS_IF_ALIKE = ", as it would be if each worker's own gradients at x* added up to 0"
 MASKS_ARE_ANY = (
     "A smaller step size may have one. The proof takes outside(w, m, v) for any mask on v, whatever was sent; "
@@ -79,7 +79,7 @@ def _without_proof(bounds: Bounds, hyper: dict[str, object]) -> Rate:
         why = f"{_instance(slowest)}, the squared distance grows by the factor {slowest.factor:.6g} in a round."
         return Rate(Status.DIVERGES, why, statement, hyper, factor_lower=slowest.factor)
     text, obstacle = advice(bounds)
-    return Rate(Status.NO_BOUND, f"{NONE_FOUND} {text}", statement, hyper, _obstacle=obstacle)
+    return Rate(Status.NO_BOUND, f"{NONE_FOUND}. {text}", statement, hyper, _obstacle=obstacle)
 
 
 def _proposed(bounds: Bounds, hyper: dict[str, object], proof: Proof, merge_offset: bool) -> Rate:

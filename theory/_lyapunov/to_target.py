@@ -81,7 +81,7 @@ class ToTarget:
         if not (self.job.take is Take.LAST and quadratics.give_lower_ends and 0 < quadratics.slowest.factor < 1):
             return 0
         steepest = replace(quadratics.slowest, curvature=asked.setting.L)
-        start = float(steepest.per_squared_distance(str(asked.measure)) * asked.initial_value)
+        start = float(steepest.per_squared_distance(str(asked.measure))) * float(asked.initial_value)
         return rounds_to(self.target, quadratics.slowest.factor, start, self.bounds.floor_lower or 0)
 
     def at_share(self, share: float) -> Rate:

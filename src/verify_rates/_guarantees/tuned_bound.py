@@ -38,6 +38,7 @@ from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.theory._lyapunov.answers import Obstacle, Status
 from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.rate_answer import NONE_FOUND
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._sdp.work_limit import at_most
 
@@ -296,6 +297,8 @@ class _Search:
         lowest = min(reversed(failures), key=lambda one: one.floor, default=None)
         if lowest is None or lowest.status is Status.DIVERGES:
             return Bounds({}, None, None, "no learning rate with a bound was found within the search's limits")
+        if not lowest.ok and lowest._obstacle is Obstacle.STEP_SIZE:  # the advice of a smaller one has been followed
+            return Bounds({}, None, None, f"down to {self.name} = {lowest.hyper[self.name]:g}, {NONE_FOUND}")
         if not lowest.ok:
             return Bounds({}, None, None, why_no_bound(lowest))
         why = f"the lowest floor of the bounds that were tried is {lowest.floor:.3g}, and the target {self.target:.3g}"
