@@ -5,7 +5,6 @@ import math
 import pytest
 
 import verify_rates as vr
-from verify_rates._guarantees import rand_k
 from verify_rates._guarantees import tuned_bound as search
 from verify_rates._guarantees.expectation import expected_errors
 from verify_rates._guarantees.tuned_bound import Remedy, tuned_bound
@@ -70,7 +69,7 @@ def test_rand_k_has_its_factor_in_the_theorem_and_falls_back_to_delta(monkeypatc
     assert "(1/5) C" in str(found.last) and "(1/5) C" in " ".join(found.last.latex(proof=False).split())
     gaps = expected_errors(run.setup, "function_gap", steps=200)
     assert all(gap <= found.last.bound(k) for k, gap in enumerate(gaps))
-    monkeypatch.setattr(rand_k._Shrunk, "compress", refuse)
+    monkeypatch.setattr("verify_rates.theory._lyapunov.rounds.shrunk_messages._Shrunk.compress", refuse)
     wide, more, _ = bounds_of(*question, compressor="randk:20%")
     assert list(wide.last.statement["compressor"]) == ["delta"] and more > rounds
 
