@@ -171,3 +171,8 @@ def test_a_gradient_in_single_precision_accuses_nobody(measure):
 def test_runs_without_records_get_an_answer():
     runs = vr.simulate("gd", "quadratic", {"gamma": 2.5}, steps=9, measures=[])
     assert str(vr.guarantee(runs)).startswith("Inconclusive")
+
+
+def test_a_nonconvex_run_without_a_bound_gets_a_time():
+    answer = vr.guarantee(vr.Experiment("powersgd", "nonconvex_logistic(lam=0.1)", workers=2, steps=40))
+    assert not answer.ok and answer.experiment.measure == "grad_norm" and answer.time_to()["simulated_steps"] < 40

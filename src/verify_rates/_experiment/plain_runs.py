@@ -19,7 +19,8 @@ def warnings_on_runs(history: History) -> Iterator[str]:
         how = "the workers' models drift apart" if history.drifts else "the values keep growing"
         how = "the values left the finite numbers" if history.diverged.any() else how
         count = f"{history.growing.sum()} of {len(history.growing)}"
-        yield f"warning: {count} runs diverged: {how}. Try a smaller learning rate."
+        has_consensus_step = history.drifts and "eta" in history.settings["hyper"]
+        yield f"warning: {count} runs diverged: {how}. Try a smaller {'eta' if has_consensus_step else 'learning rate'}."
 
 
 def data_of_runs(history: History, clock: RunClock | None, longest: float = 0) -> dict:

@@ -82,6 +82,8 @@ def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: b
     affordable = affordable_steps(trial, every_step=bool(proposal and proposal.every_step))
     count = whole(len(seeds) if isinstance(seeds, Sized) else seeds, "seeds", 1)
     affordable //= count
+    if proposal is None and experiment._open_rate and experiment.measure is None and _has_loose_gap(trial):
+        experiment = replace(experiment, measure="grad_norm")._with_choices(experiment._chosen | {"measure"})
     proposal = proposal or _by_runs(experiment, trial, affordable)
 
     values = " and ".join(f"{name} = {value:g}" for name, value in proposal.hyper.items())
@@ -97,6 +99,12 @@ def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: b
             length["every"] = record_spacing(proposal.mean, length["steps"], count)
     complete = replace(experiment, hyper={**proposal.hyper, **experiment.hyper}, seeds=seeds, **length)
     return Chosen(complete._with_choices(experiment._chosen | {*proposal.hyper, *length}), tuple(reasons), bounds)
+
+
+def _has_loose_gap(trial: History) -> bool:
+    """Without convexity, the gap may count from far below inf f.  The gradient then times the runs."""
+    lowest, highest = setup_of(trial).problem.constants.f_star
+    return "function_gap" in trial.values and highest - lowest > share_of(trial) * first_error(trial, "function_gap")
 
 
 def _by_bound(trial: History, bounds: Bounds) -> _Proposal | None:
