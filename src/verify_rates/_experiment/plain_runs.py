@@ -19,8 +19,8 @@ def warnings_on_runs(history: History) -> Iterator[str]:
         how = "the workers' models drift apart" if history.drifts else "the values keep growing"
         how = "the values left the finite numbers" if history.diverged.any() else how
         count = f"{history.growing.sum()} of {len(history.growing)}"
-        has_consensus_step = history.drifts and "eta" in history.settings["hyper"]
-        yield f"warning: {count} runs diverged: {how}. Try a smaller {'eta' if has_consensus_step else 'learning rate'}."
+        step_size = "eta" if history.drifts and "eta" in history.settings["hyper"] else "learning rate"
+        yield f"warning: {count} runs diverged: {how}. Try a smaller {step_size}."
 
 
 def data_of_runs(history: History, clock: RunClock | None, longest: float = 0) -> dict:

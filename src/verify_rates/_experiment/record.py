@@ -136,6 +136,8 @@ class Experiment(views._Experiment):
 
         read["problem"] = _with_workers(self.problem, self.workers)
         read |= {"workers": self._problem.n, "network": read_network(self.network), "target": read_target(self.target)}
+        if isinstance(self.compressor, type):  # as vr.compressor returns it
+            read["compressor"] = getattr(self.compressor, "name", self.compressor)
         read_delta(read, self._problem.d)
         read["arrival"] = found(self.arrival, ARRIVALS, "arrival")
         read["steps"] = None if self.steps is None else whole(self.steps, "steps", 1)

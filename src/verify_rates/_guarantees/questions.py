@@ -48,6 +48,8 @@ def _rate(rate: Function, experiment: Experiment, options: dict[str, object]) ->
     except Unmet as why:
         raise Unsupported(f"a rate of this experiment: {why}") from None
     asked: dict[str, object] = {**of_run.arguments, "initial_value": of_run.start or 1.0}
+    if not of_run.convex:  # that class has no mu
+        asked.pop("mu", None)
     if of_run.strongly_convex and experiment.measure in MEASURES and "measure" not in experiment._chosen:
         asked["measure"] = experiment.measure
     return rate(setup.method, in_numbers(experiment, dict(experiment.hyper)), **asked | options)
