@@ -5,6 +5,7 @@ A bound chooses them if one reaches the target.  Otherwise short runs do, so tha
 
 from __future__ import annotations
 
+import bisect
 import math
 import re
 from collections.abc import Sized
@@ -91,7 +92,8 @@ def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: b
     length: dict = {}
     if experiment.steps is None:
         period = steps_per_round(setup_of(trial))
-        length["steps"] = int(min(proposal.steps, period * max(math.ceil(affordable / period), LEAST_ROUNDS)))
+        wanted = proposal.steps * (2 if experiment.arrival == "first" else 1)  # that rule looks beyond the arrival
+        length["steps"] = int(min(wanted, period * max(math.ceil(affordable / period), LEAST_ROUNDS)))
         reasons.append(
             f"{length['steps']:,} steps, {TOO_LONG if length['steps'] < proposal.steps else proposal.of_steps}"
         )
@@ -133,15 +135,11 @@ def _by_claim(experiment: Experiment, trial: History, claim: Claim) -> _Proposal
     if claim.unknown_constants or not 0 < L < math.inf or not learning_rate_name(setup):
         return None
     target = share_of(trial) * first_error(repeated(setup, steps=1, measure=measure, every=1), measure)
-    steps = steps_per_round(setup) * CLAIMED_ROUNDS
     powers = math.ceil(-math.log10(L)) - np.arange(DECADES + 1)
     candidates = [{name: float(f"{digit}e{power}")} for power in powers for digit in (5, 2, 1)] if name else [{}]
     best = None
     for hyper in candidates:
-        needed = math.inf
-        with suppress(Unmet):
-            claimed = claimed_bounds(claim, replace(setup, hyper={**setup.hyper, **hyper}), steps)
-            needed = min(steps[claimed <= target], default=math.inf)
+        needed = _claimed_steps(claim, replace(setup, hyper={**setup.hyper, **hyper}), target)
         if best and needed >= best.steps:
             break
         if needed < math.inf:
@@ -150,6 +148,18 @@ def _by_claim(experiment: Experiment, trial: History, claim: Claim) -> _Proposal
                 hyper, reason, needed, "within which it reaches the target", every_step=claim.take == "mean"
             )
     return best
+
+
+def _claimed_steps(claim: Claim, setup: Setup, target: float) -> float:
+    """Bisect for steps after which the claim is at the target; inf if none are found."""
+
+    def reaches(steps: int) -> bool:
+        with suppress(Unmet):
+            return bool(claimed_bounds(claim, setup, [steps])[0] <= target)
+        return False
+
+    steps = (steps_per_round(setup) * CLAIMED_ROUNDS).tolist()
+    return [*steps, math.inf][bisect.bisect_left(steps, True, key=reaches)]
 
 
 def _by_runs(experiment: Experiment, trial: History, affordable: int) -> _Proposal:

@@ -92,7 +92,10 @@ def _draw_times(axes: Axes, answers: Guarantees, timings: dict[str, Timing], x: 
     if any(np.isfinite(line.get_ydata()).any() for line in axes.lines):
         axes.set_yscale("log")
     kinds = [Line2D([], [], color=figures.GREY, ls=ls, marker=m, ms=4, label=kind) for kind, (ls, m) in LINES.items()]
-    legend = axes.legend(handles=[*axes.get_legend_handles_labels()[0], *kinds])
+    # More than four lines leave no free corner.
+    is_crowded = len(curves) > 2 and not canvas.is_narrow(axes.figure.figure)
+    beside: dict = {"loc": "center left", "bbox_to_anchor": (1, 0.5)} if is_crowded else {}
+    legend = axes.legend(handles=[*axes.get_legend_handles_labels()[0], *kinds], **beside)
     if has_gaps:
         legend.set_title("no point: target not reached", legend.prop)
 
