@@ -27,7 +27,7 @@ from verify_rates._guarantees.tuned_bound import Bounds, learning_rate_name, tun
 from verify_rates._runs import repeated
 from verify_rates._support.progress import doing
 from verify_rates.errors import UsageError, whole
-from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory.claims import Claim
 
