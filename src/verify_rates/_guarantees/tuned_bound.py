@@ -246,7 +246,7 @@ class _Search:
             return self._beside_mean(mean)
         if best:
             gamma = best.hyper[self.name]
-            return Bounds({self.name: gamma}, self._or_of_other_class(best), self.averaged(gamma))
+            return Bounds({self.name: gamma}, self._polished(best), self.averaged(gamma))
 
         failures = tried or [one for one in self.means.values() if self.rounds(one) == math.inf]
         eta = float(f"{cast(float, self.setup.hyper['eta']) / ETA_DIVISOR:.1g}") if may_lower_eta else 0
@@ -276,10 +276,14 @@ class _Search:
             tried += _descend(lambda gamma, best: self.promising_last(gamma, min(best, to_beat)), largest, self.target)
         return tried
 
-    def _or_of_other_class(self, best: Rate) -> Rate:
-        """The search skips the second class of noise after a low floor, but that class may still be a little faster."""
+    def _polished(self, best: Rate) -> Rate:
+        """Spend the remaining work on what the search has skipped: a full proof, or the second class of noise."""
         setup, other = self.at(best.hyper[self.name]), replace(self.of_run, at_minimiser=None, narrower=None)
-        if "expected_smoothness" in best.statement and best.floor < LOW_FLOOR * self.target and not self.is_costly:
+        if self.is_costly:
+            with suppress(*REFUSALS), at_most(ALL_WORK):
+                full = prove_rate(setup, self.of_run, [self.form], None, self.target, hasty=True)
+                return min(full, best, key=self.rounds)
+        elif "expected_smoothness" in best.statement and best.floor < LOW_FLOOR * self.target:
             with suppress(*REFUSALS), at_most(WORK_ON_LAST):
                 if questions_of(setup, other, self.form, self.target)[0].fewest_rounds <= self.rounds(best) - 1:
                     return min(best, prove_rate(setup, other, [self.form], None, self.target), key=self.rounds)
