@@ -180,6 +180,7 @@ HOMES = {
     "cli.arguments": "values userfile cli.measured",
     "cli.options": "cli.measured",
     "cli.times": "cli.plan",
+    "guaranteed.curves": "guaranteed.job,bounded_errors",
     "plots.data": "plots.comparison",
     "plots.gantt": "theory.timeline.walk",
     "proofs_check.coordinates": "proofs_check.expecting",
