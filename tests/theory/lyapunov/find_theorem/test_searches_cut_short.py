@@ -98,5 +98,7 @@ def test_the_first_stage_named_is_the_one_that_was_slow(time, stage, method, hyp
 @pytest.mark.slow
 def test_a_theorem_in_place_of_an_exact_factor_says_that_its_time_ran_out(time, monkeypatch):
     why = "the search gave up after 30 s"
-    monkeypatch.setattr(rate_result, "formula_of", lambda statement, *_: Formula(Standing.NONE, why, statement, None))
+    monkeypatch.setattr(
+        rate_result, "formula_of", lambda statement, *_: Formula(Standing.NONE, why, statement, None, _lacked_time=True)
+    )
     assert vr.rate("gd", {"gamma": 0.1}, mu=0.1, n=1).formula().cut_short == (Stage.EXACT_FACTOR,)
