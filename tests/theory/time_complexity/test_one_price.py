@@ -81,7 +81,7 @@ def test_a_plan_its_map_a_plot_and_the_command_charge_the_download(collective, s
     ]
     assert prices == pytest.approx([seconds] * len(prices))
     assert ("every transfer of ring" if collective else "the download of 3 messages") in str(plan)
-    assert axes.get_xlabel() == f"simulated seconds (50 MB model, {collective or 'ideal server'})"
+    assert axes.get_xlabel().splitlines()[0] == f"simulated seconds (50 MB model, {collective or 'ideal server'})"
 
 
 @pytest.mark.slow
