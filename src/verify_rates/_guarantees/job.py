@@ -22,7 +22,7 @@ from verify_rates._guarantees.grid import Setting, read_settings
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.tuned_bound import Bounds
 from verify_rates._pricing.run_seconds import with_defaults
-from verify_rates._support.progress import doing, shown
+from verify_rates._support.progress import best, doing, shown
 from verify_rates.errors import found
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory.claims import Claim
@@ -161,6 +161,7 @@ class Job:
 
     def _check(self, asked: Experiment, name: str) -> Guarantee:
         chosen = choose_settings(asked, self.claim, last_only=self.last_only)
+        best("")  # the last bound that the search tried need not be the one that it chose
         history = run(chosen.experiment, jobs=self.jobs, progress=report_progress)
         answer = self.check_runs(history, chosen.bounds)
         choices = f"Chosen for {name or 'you'}: {'; '.join(chosen.reasons)}." if chosen.reasons else ""
