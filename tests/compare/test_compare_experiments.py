@@ -53,6 +53,14 @@ def test_each_cell_of_a_map_of_an_experiment_repeats():
     assert (result.experiment.hyper["H"], result.experiment.network["latency"]) == (4, 1)
 
 
+def test_the_answer_names_the_defaults_that_may_decide_it():
+    experiment = vr.Experiment("slowmo(H=2)", EASY, network=LINK, target="1%")
+    answer = " ".join(str(vr.compare([experiment, "co2(H=2, tau=0)"], **QUICK)).split())
+    assert "have different defaults of beta" in answer and "a gradient has one batch" in answer
+    tuned = vr.compare(experiment, accumulate=None, **QUICK)
+    assert len(tuned.studies[0].tuning.batches) > 1 and "a gradient has one batch" not in str(tuned)
+
+
 def test_the_winner_can_be_compared_again_but_not_stored():
     result = vr.compare(["gd", "local_sgd(H=4)"], problem=EASY, accumulate=2, **LINK, **QUICK)
     best = result.experiment

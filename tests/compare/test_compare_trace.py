@@ -48,6 +48,24 @@ def race(file, tmp_path_factory):
         return vr.compare(["gd", "deco_sgd"], trace=file, latency="150ms,350ms", worst_case=False, **SMALL)
 
 
+@pytest.mark.slow
+def test_deco_hides_a_constant_link_and_names_its_choice():
+    result = vr.compare("deco_sgd", latency="150ms", bandwidth="16Mbit/s", worst_case=False, **SMALL)
+    adaptive, static, _ = (study.points[0] for study in result.studies)
+    chosen = static.tuned_settings
+    assert adaptive.tuned == pytest.approx(static.tuned, rel=0.1)
+    assert static.tuned == pytest.approx(0.1 * static.tuned_steps, abs=0.1 * (chosen["tau"] + 1))  # no step waits
+    assert f"is tau = {chosen['tau']:g} and delta = {chosen['delta']:.3g}." in in_a_line(result)
+    assert "constant links" in in_a_line(result) and "starts in the trace" not in result.details()
+
+
+@pytest.mark.slow
+def test_a_winner_that_adapts_gets_no_call_of_the_optimiser(file, monkeypatch):
+    monkeypatch.setattr("verify_rates._compare.answer.races.Race.winner", 0)
+    result = vr.compare("deco_sgd", trace=file, latency="150ms", target=1e-4, worst_case=False, **SMALL)
+    assert "DeCo-SGD has no call of vr.torch_optimizer" in in_a_line(result)
+
+
 def in_a_line(text):
     return " ".join(str(text).split())
 

@@ -28,6 +28,7 @@ from verify_rates.theory._measurements.traces import Trace, read_trace
 STARTS = 16
 GOLDEN = (math.sqrt(5) - 1) / 2  # its multiples spread evenly, however few they are, and follow no period of a trace
 MAX_SECONDS = 1e8  # beyond three years, a float no longer resolves the microseconds of a transfer
+CONSTANT_LINK = Trace((0.0,), (1e9,), (0.0,), 1.0)  # for DeCo's rule without a trace; the user's bandwidth scales it
 
 
 @dataclass(frozen=True, repr=False)
@@ -79,6 +80,8 @@ class Recording:
     @property
     def in_words(self) -> str:
         """A clause on the trace, for the sentence on the network."""
+        if self.trace == CONSTANT_LINK:
+            return "constant links"
         mean = "scaled to the bandwidth shown, on average" if self.is_scaled else "the bandwidth shown is its mean"
         return (
             f"links that follow {self.name} ({mean}; it starts again after {format_duration(float(self.trace.period))})"
@@ -86,6 +89,8 @@ class Recording:
 
     def remarks(self) -> Iterator[str]:
         """Yield sentences on what was made of the trace.  A warning reaches the short answer."""
+        if self.trace == CONSTANT_LINK:
+            return
         trace, facts = self.trace, self.trace.summary()
         yield (
             f"A time is the mean over {STARTS} starts in the trace, which all methods share; "

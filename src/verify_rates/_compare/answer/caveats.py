@@ -17,9 +17,13 @@ from verify_rates._compare.answer.asynchrony import describe_asynchrony, note_mi
 from verify_rates._compare.answer.doubts import list_warnings, warn_of_mean_model
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Study
+from verify_rates._compare.answer.tables import format_setting
 from verify_rates._compare.answer.text import Sweep, group_by_problem
 from verify_rates._compare.answer.tuned_values import reduced_method
 from verify_rates._compare.answer.winners import fastest, warn_of_early_cuts
+from verify_rates._compare.question.deco_options import STATIC
+from verify_rates._pricing.number_formats import format_range
+from verify_rates._pricing.settings import DELTA
 from verify_rates._support.lists import join_with_and
 
 FAIR_BASELINE = "'sgd_momentum(beta=[0, 0.5, 0.9])'"
@@ -40,10 +44,11 @@ def list_caveats(sweeps: Sequence[Sweep], races: Sequence[Race]) -> list[str]:
     ]
     studies = [study for sweep in sweeps for study in sweep.studies]
     asynchronous = [f"{sentence}." for sentence in (*describe_asynchrony(studies), *note_missing_theory(studies))]
-    sentences = asynchronous + sentences + warn_of_mean_model(studies)
+    sentences = [*asynchronous, *sentences, *warn_of_mean_model(studies), *_name_choices_of_deco(races)]
     if len(races[0].studies) > 1:
         if ranked := [race for race in races if not race.doubts]:
             sentences += [*_warn_of_reduced_methods(ranked), *_warn_of_momentum(ranked)]
+            sentences += _warn_of_unequal_momenta(ranked[0].studies)
         sentences += _warn_of_edges(races)
     return sentences
 
@@ -122,6 +127,23 @@ def _warn_of_momentum(races: Sequence[Race]) -> Iterator[str]:
     if leaders:
         names = join_with_and(studies[index].title for index in sorted(leaders))
         yield f"Momentum alone may explain the lead of {names}; a fair baseline is {FAIR_BASELINE}."
+
+
+def _warn_of_unequal_momenta(studies: Sequence[Study]) -> Iterator[str]:
+    """SlowMo and CO2 without overlap are one method, but their papers have different momenta."""
+    by_default = [study for study in studies if study.defaults.get("beta")]
+    if len({study.defaults["beta"] for study in by_default}) > 1:
+        names = join_with_and([study.title for study in by_default])
+        yield f"{names} have different defaults of beta, which may decide between them; give each beta=[0, 0.5, 0.9]."
+
+
+def _name_choices_of_deco(races: Sequence[Race]) -> Iterator[str]:
+    """Say what DeCo's rule has chosen.  These values are not tuned, so the headline leaves them out."""
+    for race in races:
+        for study in (study for study in race.studies if study.method.partition("(")[0] == STATIC):
+            if chosen := [point.tuned_settings for point in study.points if point.tuned_settings]:
+                tau, delta = (format_range([one[name] for one in chosen], format_setting) for name in ("tau", DELTA))
+                yield f"{study.title} is tau = {tau} and delta = {delta}{f' ({race.name})' * (len(races) > 1)}."
 
 
 def _warn_of_edges(races: Sequence[Race]) -> Iterator[str]:

@@ -20,6 +20,7 @@ from verify_rates._pricing.axes import READERS
 from verify_rates._pricing.run_seconds import with_defaults
 from verify_rates.errors import UsageError
 from verify_rates.problems._digest import fingerprint_of
+from verify_rates.problems._gradient_accumulation import is_noisy
 from verify_rates.solvers._losses import has_held_out
 from verify_rates.solvers.oracle import Oracle
 
@@ -30,12 +31,13 @@ MIN_SEEDS = 3  # of a comparison; one seed is the default of simulate, and gives
 
 def read_experiments(methods: Sequence[object], given: dict, arguments: Collection[str]) -> dict[str, object]:
     """Return the ``given`` arguments with those of the experiments.  ``arguments`` are all that compare has."""
+    tuned = {"accumulate"} & given.keys()  # None asks for tuning, in place of an experiment's default
     given = {name: value for name, value in given.items() if value is not None}
     over = given["over"] if isinstance(given.get("over"), Mapping) else {}
     replaced = {*over, *(["target", "measure"] if given.keys() & {"loss", "budget"} else [])}
     merged = dict(given)
     for experiment in (one for one in methods if isinstance(one, Experiment)):
-        for name, value in _question_of(experiment, left_to_call={*given, *replaced}).items():
+        for name, value in _question_of(experiment, left_to_call={*given, *tuned, *replaced}).items():
             if name in over or (value is None and name not in arguments):
                 continue
             if name not in arguments or (name == "accumulate" and value == FULL_PASS):
@@ -51,6 +53,12 @@ def warn_of_tuned_values(experiment: Experiment) -> Iterator[str]:
     values |= {"gamma": experiment.hyper.get("gamma"), "seeds": _has_few_seeds(experiment) or None}
     if names := [name for name, value in values.items() if value is not None and name not in experiment._chosen]:
         yield f"Warning: compare has chosen these settings of {experiment._method.name} anew: {', '.join(names)}"
+
+
+def warn_of_single_batches(experiments: Sequence[Experiment]) -> Iterator[str]:
+    """Say that an experiment's default forbids gradient accumulation, which ``compare`` tunes for mere names."""
+    if any(one.accumulate == 1 and "accumulate" not in one._chosen and is_noisy(one._problem) for one in experiments):
+        yield "Warning: a gradient has one batch, as in the experiment; with accumulate=None, another method may win"
 
 
 def _has_few_seeds(experiment: Experiment) -> bool:
