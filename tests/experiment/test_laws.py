@@ -95,6 +95,17 @@ def test_a_theorem_chooses_again_what_was_chosen_but_keeps_a_users_rate():
     assert np.isclose(vr.rate(checked.experiment).statement["mu"], 0.1, rtol=1e-4)
 
 
+def test_the_figure_and_the_time_of_a_theorem_are_its_own():
+    e = vr.Experiment("gd(lr=0.2)", "quadratic(n=2, sigma2=0.01)", measure="distance")
+    under = vr.guarantee(e, claim=f"{stored.__path__[0]}/gd.strong.json")
+    bound, runs = under.plot().axes[0].lines
+    assert list(bound.get_ydata()) == list(under.claimed) != list(under.bound)
+    assert list(runs.get_ydata()) == list(under.mean)
+    needed = under.steps[under.claimed <= 0.1 * under.mean[0]][0]
+    assert f"The theorem's bound needs about {needed} steps" in str(under)
+    assert needed > under.time_to()["proved_steps"]
+
+
 def test_both_commands_vary_compressors_and_logs(tmp_path):
     log = tmp_path / "ping.txt"
     log.write_text("".join(f"64 bytes from 192.0.2.2: icmp_seq={k} ttl=64 time=400 ms\n" for k in (1, 2)))

@@ -20,7 +20,7 @@ from verify_rates._experiment.runs import first_step, is_random, run, setup_of
 from verify_rates._experiment.times import first_error, share_of, steps_per_round
 from verify_rates._guarantees.assumptions import Refuted, Unmet
 from verify_rates._guarantees.bounded_errors import is_mean, needs_every_step, record_spacing
-from verify_rates._guarantees.claim_bounds import claimed_bounds
+from verify_rates._guarantees.claim_bounds import claimed_bounds, name_bound
 from verify_rates._guarantees.covered_run import leading_rate, wanted_measure
 from verify_rates._guarantees.run_budget import affordable_steps
 from verify_rates._guarantees.tuned_bound import Bounds, learning_rate_name, tuned_bound
@@ -143,7 +143,7 @@ def _by_claim(experiment: Experiment, trial: History, claim: Claim) -> _Proposal
         if best and needed >= best.steps:
             break
         if needed < math.inf:
-            reason = f"at which {claim.id} is the fastest"
+            reason = f"at which {name_bound(claim)} is the fastest"
             best = _Proposal(
                 hyper, reason, needed, "within which it reaches the target", every_step=claim.take == "mean"
             )

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterable
-from dataclasses import replace
+from dataclasses import fields, replace
 
 import numpy as np
 
@@ -41,6 +41,14 @@ SAME_RTOL = 1e-9  # of a hyper-parameter that both the claim and the run give
 SAME_DIGITS = 12  # of a letter that is read from the step size, so that a step at the claim's limit meets it
 
 
+class ProvedClaim(Claim):
+    """One of our own theorems, whose certificate the checker has accepted."""
+
+
+def name_bound(claim: Claim) -> str:
+    return "the theorem's bound" if isinstance(claim, ProvedClaim) else f"the bound of {claim.id}"
+
+
 def read_claim(given: object) -> Claim | None:
     """Read a claim, its id, one of our theorems, or the path of a theorem's certificate."""
     if given is None or isinstance(given, Claim):
@@ -49,7 +57,8 @@ def read_claim(given: object) -> Claim | None:
         catalogue = claims(*loaded_modules())
         return catalogue[found(given, catalogue, "claim")]
     theorem = read_theorem(given)
-    return claim_of_theorem(theorem, theorem.method)
+    claim = claim_of_theorem(theorem, theorem.method)
+    return ProvedClaim(**{one.name: getattr(claim, one.name) for one in fields(claim) if one.init})
 
 
 def require_comparable(claim: Claim, setup: Setup) -> None:

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from verify_rates._experiment.plain_runs import data_of_runs
 from verify_rates._experiment.runs import is_random
+from verify_rates._experiment.times import describe_time
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict, name_runs
@@ -55,7 +56,7 @@ def opening(answer: Guarantee) -> list[str]:
     lines = [answer._finding.headline, f"{leading.goal()}: {leading.in_words}."]
     if answer._leading is not answer:
         lines.append(_last_iterate(own, leading))
-    lines += _on_prediction(own)
+    lines += [*_on_claim(own), *_on_prediction(own)]
     if own.clock:
         lines += [own.clock.describe_step(), *own.clock.describe_network(max(own.longest, leading.longest))]
     return [*lines, describe_task([answer.history]), *filter(None, [answer._choices])]
@@ -63,6 +64,20 @@ def opening(answer: Guarantee) -> list[str]:
 
 def _last_iterate(own: Timing, mean: Timing) -> str:
     return f"{'The last iterate' if own.measure == mean.measure else own.goal()}: {own.in_words}."
+
+
+def _on_claim(timing: Timing) -> Iterator[str]:
+    """Time the claim too, since a reader would take the proved time for its own."""
+    answer = timing.answer
+    if answer.claimed is None or not answer.ok:
+        return
+    subject = "The theorem's bound" if answer._has_theorem else f"The bound of {answer.claim}"
+    reached, time = answer.steps[answer.claimed <= timing.target], "more than these runs"
+    if len(reached):
+        steps = int(reached[0])
+        seconds = timing.clock.seconds_after(steps) if timing.clock else None
+        time = f"about {describe_time(steps, seconds, answer.history)}"
+    yield f"{subject} needs {time}; the proved time is that of a bound for these very constants."
 
 
 def _on_prediction(timing: Timing) -> Iterator[str]:
@@ -172,7 +187,7 @@ def _remarks(answers: Guarantees) -> list[str]:
         is_plain = answer.history.settings["dtype"] == "float64" and not (answer.claim or answer._finding.has_crossed)
         if answer.verdict is not Verdict.PASSED or not is_plain:
             sentences.append(answer._finding.sentence if answer._leading.ok or answer.claim else answer.why)
-        of_runs[setting.name_of_runs] = [*sentences, *_on_prediction(own), *_notes(answer)]
+        of_runs[setting.name_of_runs] = [*sentences, *_on_claim(own), *_on_prediction(own), *_notes(answer)]
 
     remarks = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
     remarks += [describe_task([one.history for one in answers.values()]), *(one._choices for one in answers.values())]

@@ -78,6 +78,7 @@ class Guarantee(Told):
     _given: History | None = None  # the runs with the records that were asked for
     _choices: str = ""
     _last_only: bool = False
+    _has_theorem: bool = False  # the claim is a proved theorem, which a figure draws in place of ``rate``
     _memory: dict[object, object] = field(default_factory=dict, compare=False)  # of ``Timing``, for all networks
 
     @property
