@@ -108,12 +108,14 @@ class Map:
     ----------
     heading, setting : the question that it answers, and sentences on what runs.
     asked : the arguments of ``vr.compare``, with ``over`` and one problem.
+    verdict : the sentences with which the page opens.  They sum up the map and the races, and repeat no numbers.
     rule : the cell that the paper would choose, if it has a rule.
     """
 
     heading: str
     setting: str
     asked: Asked
+    verdict: str
     rule: Mapping[str, float] = field(default_factory=dict)
 
 
@@ -134,7 +136,8 @@ class PaperExperiment:
         has a ``claim`` among its arguments.  Without ``our_bound``, our bound is drawn over the steps.
     not_drawn : why the paper's own bound is not drawn, if we know something of it.
     own_task : what the claim needs and the small language model lacks, such as "a convex problem".
-    map : it stands before the races.  With it, our bound is drawn over the steps too.
+    map : the page opens with it, and folds all else.  With it, our bound is drawn over the steps too.
+    without_idea : how the page describes the contenders that are ``switched_off``.
     """
 
     headline: str
@@ -148,3 +151,4 @@ class PaperExperiment:
     not_drawn: str = "we have no formula from its text, or from a description of it"
     own_task: str = ""
     map: Map | None = None
+    without_idea: str = "with its idea switched off"

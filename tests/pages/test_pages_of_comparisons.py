@@ -178,6 +178,25 @@ def test_the_table_has_a_row_for_every_optimiser():
     assert "predicts no training of a large model" in text
 
 
+@pytest.mark.parametrize("slug", ["co2", "deco"])
+def test_a_page_with_a_map_opens_with_its_verdict_a_figure_and_a_command(slug):
+    page = (DOCS / "papers" / f"{slug}.md").read_text(encoding="utf-8")
+    opening, _, folded = page.partition("<details>")
+    assert re.search(rf"(?s)\*\*Verdict\..*\({slug}\.map\.png\).*verify-rates compare", opening)
+    assert len(opening.split()) < 250 and folded.endswith("</details>\n")
+
+
+@pytest.mark.slow
+def test_the_verdicts_on_co2_and_deco_follow_from_their_runs():
+    co2, deco = ([Raced(race, Stored(slug)) for race in in_order(EXPERIMENTS[slug])] for slug in ("co2", "deco"))
+    assert {one.given_batch.verdict for one in co2 + deco} | {one.best_batch.verdict for one in deco} == {"faster"}
+    assert [one.own_idea.verdict for one in co2] == ["a tie", "faster"] and co2[1].best_batch.verdict == "slower"
+    assert {one.own_idea.verdict for one in deco if "trace" in one.race.asked} <= {"a tie", "undecided"}
+    numbers = section("deco", EXPERIMENTS["deco"])
+    assert re.search("SGD with momentum .* beats every cell", numbers)
+    assert re.search(r"which is 1\.0\d times the fastest cell", numbers)
+
+
 def test_the_stored_pages_answer_todays_questions():
     for slug, experiment in EXPERIMENTS.items():
         page = (DOCS / "papers" / f"{slug}.md").read_text(encoding="utf-8")

@@ -97,15 +97,19 @@ EXPERIMENT = PaperExperiment(
         "How many local steps for which latency?",
         "The map has CO2 without clipping on the noisy regression, with each average one round late. "
         "Every cell gets its best inner and outer learning rate and its best batch. That covers a constant gap "
-        "penalty, which only divides the outer learning rate here. The best cell is on the network where CO2 gains "
-        "most over SGD.",
+        "penalty, which only divides the outer learning rate here.",
         {
             "methods": ["co2(beta=0.5, tau=1, alpha=[0.125, 0.25, 0.5, 1])"],
             "over": {"H": "1|4|12|48|192", "latency": "10ms|100ms|1s|10s"},
             "problem": "logistic(data=digits_squares, lam=0.0002, batch=1)",
             "workers": 8,
         },
+        verdict="At a fixed batch, CO2 is many times faster than synchronous training on a slow link. Most of that "
+        "gain comes from its local steps, and the overlap adds to it on only one of two tasks. Once all methods get "
+        "their best batch, Adam comes close on a language model, and SGD with momentum is faster on a regression. We "
+        "prove a bound of our own for all parameters, without the clipping.",
     ),
+    without_idea="without overlap",
 )
 EDGE: dict[str, Any] = {
     "problem": {"name": "quadratic", "n": 1, "d": 1, "L": 0.732, "mu": 0.732},

@@ -130,7 +130,7 @@ EXPERIMENT = PaperExperiment(
     map=Map(
         "How much delay and compression?",
         "The map has the regression on non-IID data, and every cell and rival gets its best learning rate and "
-        "batch. The rule, as we recall it, chooses for the given batch.",
+        "batch. A star marks the paper's rule as we recall it, which chooses for the given batch.",
         {
             "methods": ["dd_ef_sgd"],
             "over": {"tau": "0|1|2|6|16", "delta": "0.016|0.047|0.125|1"},
@@ -139,8 +139,13 @@ EXPERIMENT = PaperExperiment(
             "latency": "1s",
             "bandwidth": "500Mbit/s",
         },
+        verdict="On a slow link DeCo-SGD beats SGD, also when both get their best batch, and its rule picks one of the "
+        "fastest cells of the map. But SGD with momentum beats every cell, and adapting during a run shows no clear "
+        "gain over a static choice. We prove a bound of our own for all delays and compression ratios, in which their "
+        "costs add.",
         rule={"tau": 6, "delta": 6 / 128},
     ),
+    without_idea="without adapting",
 )
 QUADRATIC = {"problem": {"name": "quadratic", "n": 4, "d": 20, "L": 1.0, "mu": 0.05, "zeta2_star": 1.0, "sigma2": 0.5}}
 REAL = {"problem": {"name": "logistic", "data": "breast_cancer", "n": 10, "lam": 1e-2, "sigma2": 0.5}}

@@ -14,6 +14,7 @@ from verify_rates._pages import claim_markdown as words
 from verify_rates._pages import evidence as evidence
 from verify_rates._pages.claim_markdown import folded as folded
 from verify_rates._pages.claim_markdown import prose
+from verify_rates._pages.experiment.map import verdict_with_map
 from verify_rates._pages.experiment.section import section as experiment_section
 from verify_rates._pages.methods import method_section
 from verify_rates._pages.proved_bounds import floors, our_bound
@@ -53,12 +54,13 @@ def paper_page(slug: str, module: Any, results: Results, suite: str, picture: st
     """
     about = shown_claims(module, results)
     known = {c.id: c for c in collect(module)}
-    parts = [
-        f"# {prose(module.PAPER.title)}",
-        _head(module.PAPER),
+    experiment = getattr(module, "EXPERIMENT", None)
+    of_runs = [
         prose(getattr(module, "SUMMARY", "")),
-        experiment_section(slug, module.EXPERIMENT) if hasattr(module, "EXPERIMENT") else "",
+        experiment_section(slug, experiment) if experiment else "",
         optimiser_text(slug, module.PAPER.optimiser) if module.PAPER.optimiser else "",
+    ]
+    of_claims = [
         _what_holds(slug, module.PAPER, about, results, suite),
         _refuted(about, results, known),
         _claims(about, results, _letters(module)),
@@ -70,7 +72,18 @@ def paper_page(slug: str, module: Any, results: Results, suite: str, picture: st
         *_methods(slug, list(known.values()), module),
         _checks(about, results),
     ]
-    return "\n\n".join(p.strip() for p in parts if p.strip()) + "\n"
+    body = [*of_runs, *of_claims]
+    if experiment and experiment.map:  # such a page is too long to be read from its top
+        body = [
+            verdict_with_map(slug, experiment.map),
+            folded("The method, the map's numbers, and the races against its baselines", _joined(of_runs)),
+            folded("Our theorem, the claims and the step", _joined(of_claims)),
+        ]
+    return _joined([f"# {prose(module.PAPER.title)}", _head(module.PAPER), *body]) + "\n"
+
+
+def _joined(parts: Iterable[str]) -> str:
+    return "\n\n".join(part.strip() for part in parts if part.strip())
 
 
 def _head(paper: Paper) -> str:

@@ -9,12 +9,13 @@ from verify_rates._compare.answer import map_text
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.panels import describe_cell, panels_of
 from verify_rates._compare.question.grid import list_cells
-from verify_rates._pages.claim_markdown import folded, prose
+from verify_rates._pages.claim_markdown import prose
 from verify_rates._pages.experiment.calls import command
 from verify_rates._pages.experiment.stored_results import Stored
 from verify_rates._pricing.number_formats import format_number
 from verify_rates.theory._experiment import Map
 
+SMALL_TASKS = "These are simulations of small tasks, so a missing gain refutes no paper."
 DPI = 150
 STORED = 1e-3  # relative; stored numbers are rounded
 
@@ -23,8 +24,19 @@ def map_name(slug: str) -> str:
     return f"{slug}.map.png"
 
 
+def verdict_with_map(slug: str, question: Map) -> str:
+    """Write the opening of the page in Markdown: the verdict, the map and its command."""
+    parts = [
+        f"**Verdict.** {prose(question.verdict)} {SMALL_TASKS}",
+        f"![{slug}: simulated, predicted and proved times in each cell]({map_name(slug)})",
+        f"{prose(question.setting)} This command draws the map, with `--plot map.png`:",
+        f"```text\n{command(question.asked)}\n```",
+    ]
+    return "\n\n".join(parts)
+
+
 def about_the_map(slug: str, question: Map) -> str:
-    """Write the section in Markdown."""
+    """Write the section with the map's numbers in Markdown."""
     result = Stored(slug).comparison(question.asked)
     rows = panels_of(result)
     runs = rows[0][0]
@@ -36,14 +48,8 @@ def about_the_map(slug: str, question: Map) -> str:
             f"The star marks the paper's rule, {describe_cell(runs.cells[place])}. "
             f"It needs {format_number(seconds)} s, which is {ratio:.2f} times the fastest cell."
         )
-    parts = [
-        f"## {question.heading}",
-        prose(" ".join([question.setting, *sentences])),
-        f"![{slug}: simulated, predicted and proved times in each cell]({map_name(slug)})",
-        prose(" ".join(map_text.findings(result, rows))),
-        folded("The call behind the map", f"```text\n{command(question.asked)}\n```"),
-    ]
-    return "\n\n".join(parts)
+    findings = "\n".join(f"- {prose(sentence)}" for sentence in map_text.findings(result, rows))
+    return "\n\n".join([f"## {question.heading}", prose(" ".join(sentences)), findings])
 
 
 def draw_map(slug: str, question: Map, path: Path) -> None:

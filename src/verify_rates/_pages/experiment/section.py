@@ -45,7 +45,7 @@ def section(slug: str, experiment: PaperExperiment) -> str:
         about_the_map(slug, experiment.map) if experiment.map else "",
         "## Does it help?",
         f"**The paper's claim, in our words.** {prose(experiment.headline)} This needs {prose(experiment.needs)}.",
-        *map(_answers, races),
+        *(_answers(raced, experiment.without_idea) for raced in races),
         GAIN,
         prose(experiment.finding),
         f"![{slug}: seconds to the target as the condition varies]({figure_name(slug)})",
@@ -63,7 +63,7 @@ def condition(race: Race) -> str:
     return f"the {race.varied.label or race.varied.name} is {value_shown(race.varied, race.varied.at)}"
 
 
-def _answers(raced: Raced) -> str:
+def _answers(raced: Raced, without_idea: str) -> str:
     race = raced.race
     rows = [_row(f"{race.baseline.title}, at the given batch", raced.given_batch)]
     remarks = [race.why_one_batch]
@@ -71,7 +71,7 @@ def _answers(raced: Raced) -> str:
         rows.append(_row(f"{race.baseline.title}, when both get their best batch", gain))
         remarks = list(_on_batches(gain, raced.batches))
     if gain := raced.own_idea:
-        rows.append(_row(f"itself with its idea switched off ({gain.rival.title})", gain))
+        rows.append(_row(f"itself {without_idea} ({gain.rival.title})", gain))
     rows += [_row(gain.rival.title, gain) for gain in raced.over_rivals]
     head = f"On {race.task}, when {condition(race)}:"
     table = _table([f"{race.method.title} against", "gain", "its time", "the rival's"], rows)
