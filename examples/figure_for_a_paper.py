@@ -27,8 +27,8 @@ def delayed_ef21(s, w, h, t):
 
 
 hyper = {"gamma": "0.05/L_max", "tau": 2}
-runs = vr.simulate(
-    delayed_ef21, "logistic(lam=0.1)", hyper, compressor="randk:20", steps=150, seeds=20, measures="distance"
+e = vr.Experiment(
+    delayed_ef21, "logistic(lam=0.1)", hyper, compressor="randk:20", steps=150, seeds=20, measure="distance"
 )
 path = sys.argv[1] if len(sys.argv) > 1 else "bound.pdf"
-runs.plot(path, guarantee=True, venue="icml", width="column", labels=["our bound"], colors=["black"])
+vr.guarantee(e).plot(path, venue="icml", width="column", labels=["our bound"], colors=["black"])

@@ -34,8 +34,8 @@ def variables_for(program):
     if "import verify_rates" in program:
         return {}
     variables = {"vr": vr, "path": "figure.pdf", "rank": 0}
-    if "runs." in program:
-        variables["runs"] = vr.simulate("gd", "quadratic", {"gamma": 0.1}, steps=20, measures="distance")
+    if program.startswith("vr.guarantee(e)"):
+        variables["e"] = vr.Experiment("gd", "quadratic", {"gamma": 0.1}, steps=20, measure="distance")
     if "torch" in program:
         variables |= _of_training()
     if "transformers" in program or "language_model" in program:

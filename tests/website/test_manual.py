@@ -32,7 +32,7 @@ WITH_OUTPUTS = [
     for name, text in PAGES.items()
     if name.startswith(("guides/", "reference/")) and "```text" in text and name not in (*GENERATED, *WITH_OWN_TESTS)
 ]
-TAKE_MINUTES = ("guides/asynchrony",)
+TUNED = ("guides/asynchrony",)  # their times vary with the processor, so only the words and the winners count
 WITH_PROGRAMS = ("reference/methods", "reference/runs", "guides/rates")
 # A command or a program, and directly below it what it prints.
 EXAMPLE = re.compile(r"^(?:    verify-rates ([^\n]*)\n|```python\n([^`]*)```\n)\n```text\n([^`]*)```", re.MULTILINE)
@@ -98,14 +98,14 @@ def test_every_shown_output_has_its_command_or_program(page):
 
 @pytest.mark.exhaustive(in_ci=["guides/real_code-1", "guides/real_code-2", "reference/claims-1"])
 @pytest.mark.parametrize(
-    ("command", "program", "shown"),
+    ("page", "command", "program", "shown"),
     [
-        pytest.param(*example, id=f"{page}-{number}", marks=[pytest.mark.exhaustive] * (page in TAKE_MINUTES))
+        pytest.param(page, *example, id=f"{page}-{number}")
         for page in WITH_OUTPUTS
         for number, example in enumerate(EXAMPLE.findall(PAGES[page]), start=1)
     ],
 )
-def test_an_example_prints_what_its_guide_shows(command, program, shown, reader_folder, monkeypatch, capsys):
+def test_an_example_prints_what_its_guide_shows(page, command, program, shown, reader_folder, monkeypatch, capsys):
     monkeypatch.chdir(reader_folder)
     monkeypatch.setenv("VERIFY_RATES_CACHE", str(reader_folder / "cache"))
     monkeypatch.setenv("VERIFY_RATES_PROOF_SECONDS", "300")  # other tests turn the proofs of claims off
@@ -114,6 +114,8 @@ def test_an_example_prints_what_its_guide_shows(command, program, shown, reader_
     else:
         run(program)
         printed = capsys.readouterr().out
+    if page in TUNED:
+        shown, printed = NUMBER.sub("0", shown), NUMBER.sub("0", printed)
     assert shows(words_of(shown), words_of(printed)), printed
 
 
