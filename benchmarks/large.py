@@ -2,7 +2,7 @@
 
 Every case has its own process.  It needs Linux or macOS, and 3 GB of memory.
 
-python benchmarks/large.py [--docs] [--examples 100000 1000000]
+python benchmarks/large.py [--examples 100000 1000000]
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from typing import Any
 os.environ.setdefault("OMP_NUM_THREADS", "1")
 
 import numpy as np
-from page import origin, write_section
+from page import origin
 from scipy import sparse
 
 from verify_rates.problems import get_problem
@@ -87,13 +87,10 @@ def row(count: int) -> str:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--examples", type=int, nargs="+", default=[100_000, 1_000_000])
-    parser.add_argument("--docs", action="store_true", help="write the section of docs/findings/benchmarks.md")
     given = parser.parse_args()
     with ProcessPoolExecutor(1, max_tasks_per_child=1) as pool:
         text = TEXT.format(rows="\n".join(pool.map(row, given.examples)), origin=origin(__file__))
     print(text)
-    if given.docs:
-        write_section(text)
 
 
 if __name__ == "__main__":

@@ -1,13 +1,12 @@
-"""How the cost of a rate grows with the delay, the local steps and the state's fields.  --docs keeps the table."""
+"""How the cost of a rate grows with the delay, the local steps and the state's fields."""
 
 from __future__ import annotations
 
-import sys
 import time
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from page import origin, write_section
+from page import origin
 from threadpoolctl import threadpool_limits
 
 import verify_rates as vr
@@ -80,7 +79,6 @@ def main() -> None:
         growth = searched / smallest.setdefault(case.series, searched)
         cells = [case.series, case.size, f"{answer.floor:.4g}", f"{searched:.1f}", f"{growth:.1f}", f"{checked:.1f}"]
         rows.append(f"| {' | '.join(cells)} |")
-        print(rows[-1], flush=True)
     lines = [
         "## Rates: delays, local steps and fields",
         "",
@@ -92,8 +90,7 @@ def main() -> None:
         "| --- | --- | --- | --- | --- | --- |",
         *rows,
     ]
-    if "--docs" in sys.argv:
-        write_section("\n".join(lines))
+    print("\n".join(lines))
 
 
 if __name__ == "__main__":

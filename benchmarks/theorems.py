@@ -25,7 +25,6 @@ from verify_rates.checks._tightness_table import (
     stored,
 )
 from verify_rates.theory._tightness.rows import FAMILIES, RATE, ROWS
-from verify_rates.theory.claims import claims
 
 PAGE = Path(__file__).resolve().parents[1] / "docs" / "findings" / "theorems.md"
 COLOURS = ("#0072B2", "#CC79A7", "#009E73", "#E69F00")
@@ -39,7 +38,6 @@ def table(rows: list[dict[str, str]]) -> str:
 
 def page(entries: dict[str, Entry]) -> str:
     """The page with its three tables written anew."""
-    known = claims()
     # A recollection that fails says nothing about its paper.
     entries = {name: e for name, e in entries.items() if (e["verdict"], e["source"]) != ("refuted", "from memory")}
 
@@ -53,7 +51,6 @@ def page(entries: dict[str, Entry]) -> str:
         checked = f"{e['points']} points" + ", noisy runs" * e["noisy runs"]
         return {
             "theorem": name,
-            "statement": known[name].statement,
             "example": letters(e["at"]),
             "checked": checked,
             "ratios": span,

@@ -40,10 +40,11 @@ def compared(asked: Asked) -> Comparison:
     return result
 
 
-def run(slug: str, module: ModuleType, again: bool, only: str = "") -> None:
+def run(slug: str, module: ModuleType, again: bool, only: str = "", bounds: bool = False) -> None:
     stored, calls = Stored(slug), calls_of(module.EXPERIMENT)
     for command, asked in calls.items():
-        if (again and only in command) or command not in stored:
+        has_bound = asked.get("worst_case", True)
+        if (again and only in command) or (bounds and has_bound) or command not in stored:
             print(command, flush=True)
             start = time.process_time()
             stored.add_comparison(asked, compared(asked))
@@ -59,6 +60,7 @@ if __name__ == "__main__":
     parser.add_argument("papers", nargs="*", metavar="PAPER", help="by default all")
     parser.add_argument("--again", action="store_true", help="also the calls that are stored")
     parser.add_argument("--only", default="", metavar="TEXT", help="with --again: the calls that contain this text")
+    parser.add_argument("--bounds", action="store_true", help="also the stored calls with bounds, as for a release")
     parser.add_argument("--figure", type=Path, help="a file for the figure of one paper")
     arguments = parser.parse_args()
     if unknown := [slug for slug in arguments.papers if slug not in known]:
@@ -66,7 +68,7 @@ if __name__ == "__main__":
     if arguments.figure and len(arguments.papers) != 1:
         parser.error("--figure draws one paper; name it.")
     for slug in arguments.papers or known:
-        run(slug, known[slug], arguments.again, arguments.only)
+        run(slug, known[slug], arguments.again, arguments.only, arguments.bounds)
         if arguments.papers:
             print(f"\n{section(slug, known[slug].EXPERIMENT)}\n")
         if arguments.figure:
