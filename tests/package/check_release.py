@@ -58,8 +58,9 @@ def try_out(archive: Path, folder: Path) -> None:
 
     run("pip", "install", "--quiet", "--constraint", str(ROOT / "constraints.txt"), str(archive))
     run("python", "-c", f"import verify_rates; assert verify_rates.__version__ == {json.dumps(PROJECT['version'])}")
-    (folder / "readme.py").write_text("\n".join(PROGRAM.findall(README + LEMMA)), encoding="utf-8")
-    run("python", "readme.py")
+    for name, pages in {"readme.py": README + LEMMA, "guide.py": GUIDE}.items():
+        (folder / name).write_text("\n".join(PROGRAM.findall(pages)), encoding="utf-8")
+        run("python", name)
     shutil.copy(ROOT / "tests" / "support" / "training_loop.py", folder / "train.py")
     for command in COMMAND.findall(README + GUIDE):
         if "examples/" not in command:  # that folder is not installed
