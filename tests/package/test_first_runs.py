@@ -30,3 +30,9 @@ def test_delta_leads_to_the_compressor(delta, code, said):
 def test_messages_and_records_count_in_the_choice_of_the_engine():
     run = vr.simulate("dd_ef_sgd", "quadratic", {"gamma": 0.01, "tau": 4}, compressor="topk:1", steps=4000, seeds=8)
     assert run.settings["engine"] == "numba"
+
+
+@pytest.mark.slow
+def test_a_small_batch_does_not_count_as_a_pass_over_the_data():
+    run = vr.simulate("gd", "logistic(data=a9a, batch=4, n=4)", {"gamma": 0.1}, steps=1200, every=1200, seeds=8)
+    assert run.settings["engine"] == "numpy"
