@@ -72,7 +72,8 @@ def _on_claim(timing: Timing) -> Iterator[str]:
     if answer.claimed is None or not answer.ok:
         return
     subject = "The theorem's bound" if answer._has_theorem else f"The bound of {answer.claim}"
-    reached, time = answer.steps[answer.claimed <= timing.target], "more than these runs"
+    reached = answer.steps[answer.claimed <= timing.target]
+    time = "more than these runs"
     if len(reached):
         steps = int(reached[0])
         seconds = timing.clock.seconds_after(steps) if timing.clock else None

@@ -140,10 +140,13 @@ def _warn_of_unequal_momenta(studies: Sequence[Study]) -> Iterator[str]:
 def _name_choices_of_deco(races: Sequence[Race]) -> Iterator[str]:
     """Say what DeCo's rule has chosen.  These values are not tuned, so the headline leaves them out."""
     for race in races:
-        for study in (study for study in race.studies if study.method.partition("(")[0] == STATIC):
-            if chosen := [point.tuned_settings for point in study.points if point.tuned_settings]:
-                tau, delta = (format_range([one[name] for one in chosen], format_setting) for name in ("tau", DELTA))
-                yield f"{study.title} is tau = {tau} and delta = {delta}{f' ({race.name})' * (len(races) > 1)}."
+        where = f" ({race.name})" if len(races) > 1 else ""
+        for study in race.studies:
+            chosen = [point.tuned_settings for point in study.points if point.tuned_settings]
+            if chosen and study.method.partition("(")[0] == STATIC:
+                tau = format_range([one["tau"] for one in chosen], format_setting)
+                delta = format_range([one[DELTA] for one in chosen], format_setting)
+                yield f"{study.title} is tau = {tau} and delta = {delta}{where}."
 
 
 def _warn_of_edges(races: Sequence[Race]) -> Iterator[str]:
