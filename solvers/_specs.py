@@ -9,6 +9,7 @@ from typing import Any
 from verify_rates.errors import UsageError
 
 _SPEC = re.compile(r"\s*([A-Za-z_]\w*)\s*(?:\((.*)\)|:(.*))?\s*", re.DOTALL)
+_QUOTED = re.compile(r""""[^"]*"|'[^']*'""")
 
 
 def split_spec(text: str, what: str) -> tuple[str, list[str], dict[str, str]]:
@@ -22,15 +23,26 @@ def split_spec(text: str, what: str) -> tuple[str, list[str], dict[str, str]]:
         raise UsageError(f"cannot read {what} {text!r}; write it as name, name(key=value, ...) or name:value.")
     inside = found[2] if found[2] is not None else found[3]
     parts = comma_parts(inside) if inside and inside.strip() else []
-    given = [part for part in parts if "=" not in part]
+    given = [_unquoted(part) for part in parts if "=" not in part]
     named: dict[str, str] = {}
     for part in parts:
         if "=" in part:
             key, value = (side.strip() for side in part.split("=", 1))
             if key in named:
                 raise UsageError(f"{what} {text!r} gives {key} twice.")
-            named[key] = value
+            named[key] = _unquoted(value)
     return found[1], given, named
+
+
+def _unquoted(text: str) -> str:
+    """Drop the quotes that Python would need around a text, unless the bare word has another meaning.
+
+    For example, ``label='2'`` is a column's name, and ``label=2`` its place.
+    """
+    if not _QUOTED.fullmatch(text):
+        return text
+    bare = text[1:-1]
+    return bare if isinstance(option(bare), str) and bare not in ("first", "last") else text
 
 
 def comma_parts(text: str, separator: str = ",") -> list[str]:

@@ -33,7 +33,7 @@ class Nonlinear(Unsupported):
 
 
 def found(name: Any, known: Iterable[str], what: str) -> str:
-    """Match a name to a known one, ignoring capitals, blanks and hyphens.  An unknown name raises UsageError.
+    """Match a name to a known one, ignoring capitals, blanks, hyphens and quotes.  An unknown name raises UsageError.
 
     >>> found("EF-SGD", ["ef_sgd", "gd"], "method")
     'ef_sgd'
@@ -46,7 +46,7 @@ def found(name: Any, known: Iterable[str], what: str) -> str:
 
 
 def _plain(name: str) -> str:
-    return name.strip().casefold().replace("-", "_").replace(" ", "_")
+    return name.strip().strip("'\"").casefold().replace("-", "_").replace(" ", "_")
 
 
 def nearest(name: str, known: Iterable[str], what: str) -> UsageError:

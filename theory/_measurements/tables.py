@@ -50,7 +50,8 @@ class Column(NamedTuple):
         if self.header:
             endings = (" ".join(words[k:]) for k in range(len(words)))
             named = next((ending for ending in endings if units.is_unit(ending, self.kind)), "")
-            return named if header.casefold() == self.header.casefold() else None
+            is_chosen = header.strip("'").casefold() == self.header.strip("'").casefold()
+            return named if is_chosen else None
         for k in range(len(words), -1, -1) if 0 < len(words) < 10 and words != ["B"] else ():
             unit = " ".join(words[k:]).removeprefix("in ")
             if re.fullmatch(self.pattern, " ".join(words[:k]), re.IGNORECASE) and (
