@@ -59,6 +59,13 @@ def test_the_answer_names_the_defaults_that_may_decide_it():
     assert "have different defaults of beta" in answer and "a gradient has one batch" in answer
     tuned = vr.compare(experiment, accumulate=None, **QUICK)
     assert len(tuned.studies[0].tuning.batches) > 1 and "a gradient has one batch" not in str(tuned)
+    assert "is loose" not in answer
+
+
+@pytest.mark.parametrize(("given", "warns"), [({}, True), ({"target": "10%"}, False), ({"target": "1%"}, False)])
+def test_a_target_that_nobody_named_gets_a_warning(given, warns):
+    result = vr.compare(vr.Experiment("gd", EASY, network=LINK), **given, **QUICK)
+    assert ("target of 10 % is loose" in str(result)) == warns
 
 
 def test_the_winner_can_be_compared_again_but_not_stored():

@@ -55,10 +55,17 @@ def warn_of_tuned_values(experiment: Experiment) -> Iterator[str]:
         yield f"Warning: compare has chosen these settings of {experiment._method.name} anew: {', '.join(names)}"
 
 
-def warn_of_single_batches(experiments: Sequence[Experiment]) -> Iterator[str]:
-    """Say that an experiment's default forbids gradient accumulation, which ``compare`` tunes for mere names."""
-    if any(one.accumulate == 1 and "accumulate" not in one._chosen and is_noisy(one._problem) for one in experiments):
+def warn_of_defaults(experiments: Sequence[Experiment], given: Mapping[str, object]) -> Iterator[str]:
+    """Name an experiment's defaults that differ from those for mere names, unless the call has ``given`` its own."""
+    has_one_batch = any(
+        one.accumulate == 1 and "accumulate" not in one._chosen and is_noisy(one._problem) for one in experiments
+    )
+    if has_one_batch and "accumulate" not in given:
         yield "Warning: a gradient has one batch, as in the experiment; with accumulate=None, another method may win"
+
+    has_goal = any(given.get(name) is not None for name in ("target", "loss", "budget"))
+    if not has_goal and all(one.target == Experiment.target for one in experiments):
+        yield "Warning: the experiment's target of 10 % is loose; with target='1%', another method may win"
 
 
 def _has_few_seeds(experiment: Experiment) -> bool:
