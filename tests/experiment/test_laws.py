@@ -102,8 +102,8 @@ def test_the_figure_and_the_time_of_a_theorem_are_its_own():
     assert list(bound.get_ydata()) == list(under.claimed) != list(under.bound)
     assert list(runs.get_ydata()) == list(under.mean)
     needed = under.steps[under.claimed <= 0.1 * under.mean[0]][0]
-    assert f"The theorem's bound needs about {needed} steps" in str(under)
-    assert needed > under.time_to()["proved_steps"]
+    assert f"{needed} steps claimed" in str(under)
+    assert needed == under.time_to()["claimed_steps"] > under.time_to()["proved_steps"]
 
 
 def test_both_commands_vary_compressors_and_logs(tmp_path):

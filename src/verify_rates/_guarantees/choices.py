@@ -5,7 +5,6 @@ A bound chooses them if one reaches the target.  Otherwise short runs do, so tha
 
 from __future__ import annotations
 
-import bisect
 import math
 import re
 from collections.abc import Sized
@@ -18,16 +17,16 @@ import numpy as np
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import first_step, is_random, run, setup_of
 from verify_rates._experiment.times import first_error, share_of, steps_per_round
-from verify_rates._guarantees.assumptions import Refuted, Unmet
+from verify_rates._guarantees.assumptions import Refuted
 from verify_rates._guarantees.bounded_errors import is_mean, needs_every_step, record_spacing
-from verify_rates._guarantees.claim_bounds import claimed_bounds, name_bound
+from verify_rates._guarantees.claim_bounds import claimed_steps, name_bound
 from verify_rates._guarantees.covered_run import leading_rate, wanted_measure
 from verify_rates._guarantees.run_budget import affordable_steps
 from verify_rates._guarantees.tuned_bound import Bounds, learning_rate_name, tuned_bound
 from verify_rates._runs import repeated
 from verify_rates._support.progress import doing
 from verify_rates.errors import UsageError, whole
-from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._engine.history import History
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory.claims import Claim
 
@@ -36,7 +35,6 @@ USUAL_STEPS, LONGER = 200, 10  # without a bound; runs that miss the target get 
 LEAST_ROUNDS = 10  # fewer give no curve
 TRIED_RATES = (1.0, 0.1, 0.01, 0.001)  # by runs
 DECADES = 8  # by which a search may go beyond its first learning rates
-CLAIMED_ROUNDS = np.unique(np.geomspace(LEAST_ROUNDS, 1e9, 100).round().astype(int))
 REACHES, TOO_LONG = "within which the bound reaches the target", "since more would take long"
 
 
@@ -139,7 +137,8 @@ def _by_claim(experiment: Experiment, trial: History, claim: Claim) -> _Proposal
     candidates = [{name: float(f"{digit}e{power}")} for power in powers for digit in (5, 2, 1)] if name else [{}]
     best = None
     for hyper in candidates:
-        needed = _claimed_steps(claim, replace(setup, hyper={**setup.hyper, **hyper}), target)
+        needed = claimed_steps(claim, replace(setup, hyper={**setup.hyper, **hyper}), target)
+        needed = max(needed, LEAST_ROUNDS * steps_per_round(setup))
         if best and needed >= best.steps:
             break
         if needed < math.inf:
@@ -148,18 +147,6 @@ def _by_claim(experiment: Experiment, trial: History, claim: Claim) -> _Proposal
                 hyper, reason, needed, "within which it reaches the target", every_step=claim.take == "mean"
             )
     return best
-
-
-def _claimed_steps(claim: Claim, setup: Setup, target: float) -> float:
-    """Bisect for steps after which the claim is at the target; inf if none are found."""
-
-    def reaches(steps: int) -> bool:
-        with suppress(Unmet):
-            return bool(claimed_bounds(claim, setup, [steps])[0] <= target)
-        return False
-
-    steps = (steps_per_round(setup) * CLAIMED_ROUNDS).tolist()
-    return [*steps, math.inf][bisect.bisect_left(steps, True, key=reaches)]
 
 
 def _by_runs(experiment: Experiment, trial: History, affordable: int) -> _Proposal:

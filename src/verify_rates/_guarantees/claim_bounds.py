@@ -9,13 +9,17 @@ run's step size.
 
 from __future__ import annotations
 
+import bisect
 import math
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from contextlib import suppress
 from dataclasses import fields, replace
+from functools import partial
 
 import numpy as np
 
 from verify_rates._arguments.userfile import loaded_modules
+from verify_rates._experiment.times import steps_per_round
 from verify_rates._guarantees.assumptions import Unmet
 from verify_rates._runs import repeated
 from verify_rates._support.lazy_imports import later
@@ -29,7 +33,7 @@ from verify_rates.checks._by_runs.runs import constants_of
 from verify_rates.errors import Unsupported, UsageError, found
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay
-from verify_rates.theory.claims import Claim, _refuse_namesake, claims
+from verify_rates.theory.claims import Claim, _refuse_namesake, claims, letters_in
 
 with later():
     from verify_rates._arguments.theorem_files import read_theorem
@@ -39,6 +43,7 @@ MEASURES = ("distance", "function_gap", "grad_norm")  # that a rate bounds
 TAKES = ("last", "mean", MEAN_OF_ROUNDS, "best")
 SAME_RTOL = 1e-9  # of a hyper-parameter that both the claim and the run give
 SAME_DIGITS = 12  # of a letter that is read from the step size, so that a step at the claim's limit meets it
+POWERS_OF_TWO = [2**power for power in range(31)]  # a claim is timed up to about a billion rounds
 
 
 class ProvedClaim(Claim):
@@ -80,19 +85,12 @@ def claimed_bounds(claim: Claim, setup: Setup, steps: Iterable[int]) -> np.ndarr
 
     Unknown constants are 1.
     """
-    try:
-        if isinstance(setup.compressor, TwoWay):
-            raise UsageError(ONLY_ONE)
-        letters = constants_of(claim, setup.problem, setup.compressor, setup.topology) | _letters_of_start(setup)
-    except (NotApplicable, Unsupported, UsageError) as why:
-        raise Unmet(str(why).rstrip(".")) from None
-    letters |= dict.fromkeys(claim.unknown_constants, 1.0)
-    V0 = _start(claim, setup) if needs_start(claim) else None
+    bound_after = _bound_by_steps(claim, setup)
     bounds = []
     reason = "the run has no whole round"
     for N in steps:
         try:
-            bounds.append(_bound(claim, setup, letters, V0, int(N)) if N else math.inf)
+            bounds.append(bound_after(int(N)) if N else math.inf)
         except (NotApplicable, UsageError) as why:
             reason = str(why).rstrip(".")
             bounds.append(math.inf)
@@ -101,9 +99,54 @@ def claimed_bounds(claim: Claim, setup: Setup, steps: Iterable[int]) -> np.ndarr
     return np.array(bounds)
 
 
+def claimed_steps(claim: Claim, setup: Setup, target: float, enough: int | None = None) -> float:
+    """Return the steps of the whole rounds after which the claim's bound is at the target; inf if none are found.
+
+    The search bisects, so it would miss a claim that speaks of only one N, as with gamma = 1/sqrt(N).  A caller that
+    has seen the bound at the target passes those steps as ``enough``.
+    """
+    try:
+        bound_after = _bound_by_steps(claim, setup)
+    except Unmet:
+        return math.inf
+    period = steps_per_round(setup)
+
+    def reaches(rounds: int) -> bool:
+        with suppress(NotApplicable, UsageError):
+            return bound_after(rounds * period) <= target
+        return False
+
+    if enough is not None:
+        return period * bisect.bisect_left(range(math.ceil(enough / period)), True, lo=1, key=reaches)
+    if any("t" in symbols_in(text) for text in claim.lets.values()):
+        return math.inf  # a schedule would be listed for each of up to a billion steps
+
+    # An evaluation can take 50 ms, so the order of magnitude is settled first.
+    power = bisect.bisect_left(POWERS_OF_TWO, True, key=reaches)
+    if power == len(POWERS_OF_TWO):
+        return math.inf
+    rounds = POWERS_OF_TWO[power]
+    return period * bisect.bisect_left(range(rounds), True, lo=rounds // 2 + 1, key=reaches)
+
+
+def _bound_by_steps(claim: Claim, setup: Setup) -> Callable[[int], float]:
+    """Return the claim's bound as a function of N.  Unmet if the run lies outside its assumptions."""
+    try:
+        if isinstance(setup.compressor, TwoWay):
+            raise UsageError(ONLY_ONE)
+        letters = constants_of(claim, setup.problem, setup.compressor, setup.topology) | _letters_of_start(setup)
+    except (NotApplicable, Unsupported, UsageError) as why:
+        raise Unmet(str(why).rstrip(".")) from None
+    letters |= dict.fromkeys(claim.unknown_constants, 1.0)
+    V0 = _start(claim, setup) if needs_start(claim) else None
+    return partial(_bound, claim, setup, letters, V0)
+
+
 def _start(claim: Claim, setup: Setup) -> float:
     if claim.initial == "distance" and setup.problem.constants.x_star is None:
         raise Unmet(f"it counts from the distance to a minimiser, and none of {setup.problem.name} is known")
+    if letters := letters_in(claim.initial):
+        raise Unmet(f"its initial quantity is a function of {', '.join(letters)}, and only `check` tests such claims")
     first_step = repeated(setup, steps=1, measure=claim.initial, every=1, seeds=[0])
     (initial_values,) = first_step.values.values()
     return float(initial_values[0, 0])

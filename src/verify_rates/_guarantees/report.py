@@ -8,9 +8,9 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from verify_rates._experiment.plain_runs import data_of_runs
 from verify_rates._experiment.runs import is_random
-from verify_rates._experiment.times import describe_time
+from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.result import Guarantee, Guarantees
-from verify_rates._guarantees.timing import Timing
+from verify_rates._guarantees.timing import KINDS, Timing
 from verify_rates._guarantees.verdict import Verdict, name_runs
 from verify_rates._pricing.number_formats import format_number
 from verify_rates._support import views
@@ -56,7 +56,7 @@ def opening(answer: Guarantee) -> list[str]:
     lines = [answer._finding.headline, f"{leading.goal()}: {leading.in_words}."]
     if answer._leading is not answer:
         lines.append(_last_iterate(own, leading))
-    lines += [*_on_claim(own), *_on_prediction(own)]
+    lines += [*_on_claim(answer), *_on_prediction(own)]
     if own.clock:
         lines += [own.clock.describe_step(), *own.clock.describe_network(max(own.longest, leading.longest))]
     return [*lines, describe_task([answer.history]), *filter(None, [answer._choices])]
@@ -66,19 +66,10 @@ def _last_iterate(own: Timing, mean: Timing) -> str:
     return f"{'The last iterate' if own.measure == mean.measure else own.goal()}: {own.in_words}."
 
 
-def _on_claim(timing: Timing) -> Iterator[str]:
-    """Time the claim too, since a reader would take the proved time for its own."""
-    answer = timing.answer
-    if answer.claimed is None or not answer.ok:
-        return
-    subject = "The theorem's bound" if answer._has_theorem else f"The bound of {answer.claim}"
-    reached = answer.steps[answer.claimed <= timing.target]
-    time = "more than these runs"
-    if len(reached):
-        steps = int(reached[0])
-        seconds = timing.clock.seconds_after(steps) if timing.clock else None
-        time = f"about {describe_time(steps, seconds, answer.history)}"
-    yield f"{subject} needs {time}; the proved time is that of a bound for these very constants."
+def _on_claim(answer: Guarantee) -> Iterator[str]:
+    if answer._tested_claim and answer.ok:
+        bound = name_bound(answer._tested_claim)
+        yield f"The claimed time comes from {bound}, and the proved time from a bound for these very constants."
 
 
 def _on_prediction(timing: Timing) -> Iterator[str]:
@@ -139,6 +130,7 @@ def _headline(answers: Guarantees) -> str:
     passed = sum(answer.verdict is Verdict.PASSED for answer in answers.values())
     subject = name_runs(*(next(iter(answer.history.values.values())) for answer in answers.values()))
     bound = next((f"the bound of {one.claim}" for one in answers.values() if one.claim), "a proved bound")
+    bound = next((name_bound(one._tested_claim) for one in answers.values() if one._tested_claim), bound)
     if passed == total:
         return f"Passed: in each of {total} settings, {subject} agrees with {bound}."
     return f"Inconclusive: {passed} of {total} settings pass the test against {bound}."
@@ -155,9 +147,7 @@ def _tables(answers: Guarantees) -> dict[str, Table]:
 
 
 def _table(timings: Mapping[str, Timing]) -> Table:
-    kinds = [
-        kind for kind in ("simulated", "predicted", "proved") if any(kind in one.steps for one in timings.values())
-    ]
+    kinds = [kind for kind in KINDS if any(kind in one.steps for one in timings.values())]
     rows = [
         [f"  {name}", *(one.time(kind) if kind in one.steps else "" for kind in kinds)] for name, one in timings.items()
     ]
@@ -188,7 +178,7 @@ def _remarks(answers: Guarantees) -> list[str]:
         is_plain = answer.history.settings["dtype"] == "float64" and not (answer.claim or answer._finding.has_crossed)
         if answer.verdict is not Verdict.PASSED or not is_plain:
             sentences.append(answer._finding.sentence if answer._leading.ok or answer.claim else answer.why)
-        of_runs[setting.name_of_runs] = [*sentences, *_on_claim(own), *_on_prediction(own), *_notes(answer)]
+        of_runs[setting.name_of_runs] = [*sentences, *_on_claim(answer), *_on_prediction(own), *_notes(answer)]
 
     remarks = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
     remarks += [describe_task([one.history for one in answers.values()]), *(one._choices for one in answers.values())]

@@ -14,6 +14,7 @@ import numpy as np
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import experiment_of
 from verify_rates._experiment.times import Times, first_error, share_of
+from verify_rates._guarantees.claim_bounds import ProvedClaim
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.tuned_bound import MEAN_MUST_GAIN
 from verify_rates._guarantees.verdict import NO_BOUND, Finding, Verdict, name_runs
@@ -22,6 +23,7 @@ from verify_rates._support.plain_data import Plain, plain
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._notation.result_base import Told
+from verify_rates.theory.claims import Claim
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -78,7 +80,7 @@ class Guarantee(Told):
     _given: History | None = None  # the runs with the records that were asked for
     _choices: str = ""
     _last_only: bool = False
-    _has_theorem: bool = False  # the claim is a proved theorem, which a figure draws in place of ``rate``
+    _tested_claim: Claim | None = None  # None if a claim is only drawn
     _memory: dict[object, object] = field(default_factory=dict, compare=False)  # of ``Timing``, for all networks
 
     @property
@@ -126,6 +128,11 @@ class Guarantee(Told):
         return bool(lowest < first_error(self.history, self.measure))
 
     @property
+    def _has_theorem(self) -> bool:
+        """Whether the claim is a proved theorem, which a figure of the errors draws in place of ``rate``."""
+        return isinstance(self._tested_claim, ProvedClaim)
+
+    @property
     def _is_weighted(self) -> bool:
         rate = self.rate or self._like
         return bool(rate and rate._is_weighted)
@@ -156,7 +163,7 @@ class Guarantee(Told):
         The target and the network are by default those of the experiment.  The keys are ``simulated_steps``,
         ``proved_steps``, ``simulated_seconds`` and ``proved_seconds``; asynchronous workers get no proved seconds.
         If no bound reaches the target, a quadratic model may add ``predicted_steps``, ``predicted_seconds`` and
-        ``predicted_largest_rate``.
+        ``predicted_largest_rate``.  A claim or theorem that was tested adds ``claimed_steps`` and ``claimed_seconds``.
         """
         return cast(Times, views._derived("_guarantees", "_TIMES", self, target, network))
 

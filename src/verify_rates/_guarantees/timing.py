@@ -1,4 +1,4 @@
-"""The simulated, proved and predicted times of a guarantee.  Their steps serve every network."""
+"""The simulated, predicted, proved and claimed times of a guarantee.  Their steps serve every network."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from typing import TypeVar, cast
 
 import numpy as np
 
-from verify_rates._experiment.runs import clock_of_runs
+from verify_rates._experiment.runs import clock_of_runs, setup_of
 from verify_rates._experiment.times import (
     EXACT_ROUNDS,
     Times,
@@ -21,6 +21,7 @@ from verify_rates._experiment.times import (
     steps_to,
 )
 from verify_rates._guarantees.bounded_errors import errors_of, running_means
+from verify_rates._guarantees.claim_bounds import claimed_steps
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.run_budget import affordable_steps
 from verify_rates._support.lazy_imports import later
@@ -29,6 +30,7 @@ from verify_rates.solvers._engine.history import History, accurate_from
 with later():
     from verify_rates._guarantees.prediction import Prediction, predict
 
+KINDS = ("simulated", "predicted", "proved", "claimed")
 Value = TypeVar("Value")
 
 
@@ -51,8 +53,19 @@ class Timing:
     @cached_property
     def steps(self) -> dict[str, float]:
         """The steps from which the runs' mean and the bound stay at the target; inf if they do not."""
-        predicted = {"predicted": self.prediction.steps} if self.prediction else {}
-        return {"simulated": self._once("runs", self._simulated_steps), **predicted, "proved": self._proved_steps}
+        steps = {"simulated": self._once("runs", self._simulated_steps)}
+        if self.prediction:
+            steps["predicted"] = self.prediction.steps
+        steps["proved"] = self._proved_steps
+        if self.answer._tested_claim:
+            steps["claimed"] = self._once("claim", self._claimed_steps)
+        return steps
+
+    def _claimed_steps(self) -> float:
+        answer = self.answer
+        assert answer._tested_claim is not None and answer.claimed is not None
+        enough = min(answer.steps[answer.claimed <= self.target], default=None)
+        return claimed_steps(answer._tested_claim, setup_of(answer.history), self.target, enough)
 
     @property
     def _proved_steps(self) -> float:
@@ -113,7 +126,7 @@ class Timing:
         return describe_goal(self.measure, self.share) + mean
 
     def time(self, kind: str) -> str:
-        """Write the "simulated", the "predicted" or the "proved" time."""
+        """Write the time of one of the ``KINDS``."""
         if math.isinf(self.steps[kind]) and kind != "simulated":
             return "no time"
         return describe_time(self.steps[kind], self.seconds(kind), self.answer.history)

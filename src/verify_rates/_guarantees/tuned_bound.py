@@ -292,6 +292,7 @@ class _Search:
     def _beside_mean(self, mean: Rate) -> Bounds:
         gamma = mean.hyper[self.name]
         found = Bounds({self.name: gamma}, None, mean, OUT_OF_WORK)
+        doing(f"bounding the last iterate at the learning rate {gamma:g}")
         with at_most(ALL_WORK):
             proved = self.last(gamma, ALL_WORK)
             return found._replace(last=proved if proved.ok else None, why=why_no_bound(proved))

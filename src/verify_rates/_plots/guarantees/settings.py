@@ -26,7 +26,7 @@ from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import UsageError, found
 
 AXES = {"delta": r"compression ratio $\delta$", "tau": r"delay $\tau$", "H": "local steps $H$", "lr": "learning rate"}
-LINES = {"simulated": ("-", "o"), "proved": ("--", "^")}  # the style and the marker
+LINES = {"simulated": ("-", "o"), "proved": ("--", "^"), "claimed": (":", "s")}  # the style and the marker
 MOST_TICKS = 7
 
 
@@ -81,19 +81,20 @@ def _draw_times(axes: Axes, answers: Guarantees, timings: dict[str, Timing], x: 
         label = ", ".join(filter(None, parts)) or no_formula(shared_axes.method_title(answers[name].history))
         curves.setdefault(label, []).append(name)
 
+    lines = {kind: line for kind, line in LINES.items() if any(kind in one.steps for one in timings.values())}
     has_gaps = False
     for number, (label, names) in enumerate(curves.items()):
-        for kind, (style, marker) in LINES.items():
-            times = np.array([timings[name].times[f"{kind}_{unit}"] for name in names], float)
+        for kind, (style, marker) in lines.items():
+            times = np.array([timings[name].times.get(f"{kind}_{unit}") for name in names], float)
             has_gaps |= not np.isfinite(times).all()
             colour = shared_axes.PALETTE[number % len(shared_axes.PALETTE)]
             entry = label if kind == "simulated" else shared_axes.HIDDEN
             axes.plot([places[name] for name in names], times, ls=style, marker=marker, ms=4, color=colour, label=entry)
     if any(np.isfinite(line.get_ydata()).any() for line in axes.lines):
         axes.set_yscale("log")
-    kinds = [Line2D([], [], color=figures.GREY, ls=ls, marker=m, ms=4, label=kind) for kind, (ls, m) in LINES.items()]
+    kinds = [Line2D([], [], color=figures.GREY, ls=ls, marker=m, ms=4, label=kind) for kind, (ls, m) in lines.items()]
     # More than four lines leave no free corner.
-    is_crowded = len(curves) > 2 and not canvas.is_narrow(axes.figure.figure)
+    is_crowded = len(curves) * len(lines) > 4 and not canvas.is_narrow(axes.figure.figure)
     beside: dict = {"loc": "center left", "bbox_to_anchor": (1, 0.5)} if is_crowded else {}
     legend = axes.legend(handles=[*axes.get_legend_handles_labels()[0], *kinds], **beside)
     if has_gaps:
