@@ -7,14 +7,14 @@ import json
 import sys
 from collections.abc import Iterator
 
-from verify_rates._compare.question.entries import read_entry
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.problems import read_tasks
-from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.bounds import find_bound
 from verify_rates._compare.theory.verdict import STORED, has_stored_theorem, search_counterexample, verdict_key
 from verify_rates._pricing.axes import make_axes
+from verify_rates._tuning.question.entries import read_entry
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.problems import read_tasks
+from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates.theory._lyapunov.stored import stored_names
 
 

@@ -3,9 +3,9 @@
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question.entries import read_entry
-from verify_rates._compare.question.grid import read_grid
 from verify_rates._sweeps import axes_of, axis
+from verify_rates._tuning.question.entries import read_entry
+from verify_rates._tuning.question.grid import read_grid
 from verify_rates.solvers.method import get_method
 
 

@@ -12,9 +12,9 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison
-from verify_rates._compare.question.task import Task
 from verify_rates._compare.staleness_summary import measure_shift
 from verify_rates._support.screen import COLUMNS, LINES
+from verify_rates._tuning.question.task import Task
 from verify_rates.cli import main
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method

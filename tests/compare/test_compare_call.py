@@ -12,8 +12,8 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import long_text
 from verify_rates._compare.answer.result import Basis
-from verify_rates._compare.runs import runner
 from verify_rates._compare.theory import exponents
+from verify_rates._tuning.runs import runner
 from verify_rates.cli import main
 
 SMALL = {"problem": "hard(d=10, mu=0.5, sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)", "latency": "10ms,1s"}

@@ -9,7 +9,7 @@ from typing import NamedTuple, get_type_hints
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question.entries import choose_compressor, read_entry
+from verify_rates._tuning.question.entries import choose_compressor, read_entry
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import methods
 

@@ -5,9 +5,9 @@ import math
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.theory.promises import Promise, measure_excess
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.runner import Runner
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._time_complexity.claim_law import law_of_claim

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison
-from verify_rates._compare.question.entries import read_entry
+from verify_rates._tuning.question.entries import read_entry
 from verify_rates.cli import main
 from verify_rates.errors import Unsupported, UsageError
 

@@ -10,15 +10,15 @@ import pytest
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison, long_text
 from verify_rates._compare.answer.result import Point
-from verify_rates._compare.answer.winners import fastest, is_undecided, tied
-from verify_rates._compare.question.entries import read_entry
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.probes import has_momentum
-from verify_rates._compare.runs.tuner import Tuner
 from verify_rates._pricing.axes import make_axes
 from verify_rates._pricing.settings import Setting
+from verify_rates._tuning.question.entries import read_entry
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.ranking import fastest, is_undecided, tied
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.probes import has_momentum
+from verify_rates._tuning.runs.tuner import Tuner
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import Method
 

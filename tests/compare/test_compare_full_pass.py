@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question.task import Task
 from verify_rates._pricing.settings import BATCH_COUNTS
+from verify_rates._tuning.question.task import Task
 from verify_rates.problems._gradient_accumulation import batches_of_full_pass, with_full_passes
 
 ROWS, BATCH = 80, 8

@@ -197,7 +197,7 @@ def test_a_moved_slider_prices_the_known_steps_and_runs_nothing(delays, monkeypa
     drawn, plot, before = [], Comparison.plot, picture.value
     monkeypatch.setattr(Comparison, "plot", lambda result: drawn.append(result) or plot(result))
     monkeypatch.setattr("verify_rates._compare.maps.compute_studies", None)
-    monkeypatch.setattr("verify_rates._compare.runs.runner.Runner.run_to_accuracy", None)
+    monkeypatch.setattr("verify_rates._tuning.runs.runner.Runner.run_to_accuracy", None)
     latency.value = 0.5
     assert picture.value != before
     whole_vectors = drawn[0].studies[0].points[1]

@@ -9,9 +9,9 @@ import pytest
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import long_text
 from verify_rates._compare.answer.result import Basis
-from verify_rates._compare.question.entries import read_entries
 from verify_rates._compare.study import StudyBuilder
 from verify_rates._compare.theory import rates
+from verify_rates._tuning.question.entries import read_entries
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._time_complexity.step_price import Network

@@ -14,7 +14,7 @@ import verify_rates as vr
 from verify_rates import _sweeps as sweeps
 from verify_rates._compare import work
 from verify_rates._compare.answer.comparison import long_text
-from verify_rates._compare.runs.runner import Runner
+from verify_rates._tuning.runs.runner import Runner
 from verify_rates._work.process_pool import shared_out
 from verify_rates.cli import main
 from verify_rates.problems.base import FAMILIES

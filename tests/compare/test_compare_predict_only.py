@@ -9,8 +9,8 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import long_text
-from verify_rates._compare.question import task
-from verify_rates._compare.runs.runner import Runner
+from verify_rates._tuning.question import task
+from verify_rates._tuning.runs.runner import Runner
 from verify_rates.cli import main
 from verify_rates.problems import get_problem
 from verify_rates.problems._default_tasks import default_tasks
@@ -91,7 +91,7 @@ def test_the_prediction_is_shown_before_the_first_long_run(is_large, no_runs, mo
 @pytest.mark.slow
 @pytest.mark.parametrize("is_large", [False, True])
 def test_top_k_gets_a_warning_and_on_a_large_problem_no_untested_time(is_large, no_runs, monkeypatch):
-    monkeypatch.setattr("verify_rates._compare.theory.prediction.MOST_DIMENSIONS", 3 if is_large else 4)
+    monkeypatch.setattr("verify_rates._tuning.prediction.MOST_DIMENSIONS", 3 if is_large else 4)
     result = vr.compare(["ef_sgd", "ef_sgd(compressor=randk)"], **QUESTION, delta=0.25, predict_only=True)
     top, random = result.studies
     assert math.isnan(top.points[0].predicted) == is_large

@@ -10,7 +10,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison, long_text
-from verify_rates._compare.runs import runner
+from verify_rates._tuning.runs import runner
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._quadratic.prediction import Forecast, Prediction

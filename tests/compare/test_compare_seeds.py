@@ -9,14 +9,14 @@ from verify_rates._compare import tie_breaks
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates._compare.answer.winners import summarise
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.runner import Run, Runner
-from verify_rates._compare.runs.step_size_search import Ending, Tuned
-from verify_rates._compare.runs.tuner import Tuner
 from verify_rates._pricing.axes import make_axes
 from verify_rates._pricing.settings import Choice
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.runner import Run, Runner
+from verify_rates._tuning.runs.step_size_search import Ending, Tuned
+from verify_rates._tuning.runs.tuner import Tuner
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 

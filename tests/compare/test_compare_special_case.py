@@ -5,13 +5,13 @@ from typing import NamedTuple
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.question.entries import read_entry
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.runner import Runner
-from verify_rates._compare.runs.special_case import find_sgd_case
 from verify_rates._pricing.axes import make_axes
+from verify_rates._tuning.question.entries import read_entry
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.runner import Runner
+from verify_rates._tuning.runs.special_case import find_sgd_case
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import Method
 

@@ -5,7 +5,7 @@ import pytest
 from sklearn.datasets import load_breast_cancer
 
 import verify_rates as vr
-from verify_rates._compare.question.entries import read_entry
+from verify_rates._tuning.question.entries import read_entry
 
 QUICK = {"latency": "1s", "bandwidth": "1Gbit/s", "worst_case": False, "accumulate": 1}
 

@@ -11,10 +11,10 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Point
-from verify_rates._compare.answer.winners import fastest
-from verify_rates._compare.question.entries import read_entries
 from verify_rates._compare.trace_comparison import _take_faster_points
 from verify_rates._pricing.bandwidth_trace import read_recording
+from verify_rates._tuning.question.entries import read_entries
+from verify_rates._tuning.ranking import fastest
 from verify_rates.cli import main
 from verify_rates.theory._measurements.traces import constant, periodic
 

@@ -9,19 +9,6 @@ from planted import FAULTS, TRUE, Planted
 
 import verify_rates as vr
 from verify_rates._compare.answer.result import Growth, Outcome
-from verify_rates._compare.question.entries import Entry
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.curves import Curve, running_mean
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.runner import Runner
-from verify_rates._compare.runs.step_size_search import (
-    Ending,
-    Start,
-    confirm_step_size,
-    measure_at_or_below,
-    search_step_size,
-)
 from verify_rates._compare.theory import exponents
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.promises import Promise, measure_excess
@@ -29,6 +16,19 @@ from verify_rates._compare.theory.verdict import find_verdict
 from verify_rates._compare.theory.worst_case import WorstCase
 from verify_rates._pricing.axes import make_axes
 from verify_rates._pricing.messages import Messages
+from verify_rates._tuning.question.entries import Entry
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.curves import Curve, running_mean
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.runner import Runner
+from verify_rates._tuning.runs.step_size_search import (
+    Ending,
+    Start,
+    confirm_step_size,
+    measure_at_or_below,
+    search_step_size,
+)
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers.method import get_method

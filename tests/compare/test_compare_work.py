@@ -10,10 +10,10 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._compare import work
-from verify_rates._compare.runs import runner
 from verify_rates._compare.theory import bounds, verdict
 from verify_rates._pricing.number_formats import format_number
 from verify_rates._support.garbage import collected_rarely
+from verify_rates._tuning.runs import runner
 from verify_rates._work.time_left import Estimate, Log, followed
 from verify_rates.errors import Unsupported
 from verify_rates.problems._data.datasets import _digits

@@ -15,8 +15,8 @@ from matplotlib.text import Text
 
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison, long_text
-from verify_rates._compare.question.problems import read_tasks
 from verify_rates._pricing.number_formats import format_number
+from verify_rates._tuning.question.problems import read_tasks
 from verify_rates.cli import main
 
 pytestmark = pytest.mark.slow

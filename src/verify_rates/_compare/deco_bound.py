@@ -15,11 +15,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from verify_rates._compare.answer.result import Study
-from verify_rates._compare.question.entries import DELAY
-from verify_rates._compare.runs.deco_controller import AdaptiveDeco, StaticDeco
 from verify_rates._compare.theory.band import Band
 from verify_rates._pricing.number_formats import format_number
 from verify_rates._pricing.settings import BATCHES, DELTA, Choice
+from verify_rates._tuning.question.entries import DELAY
+from verify_rates._tuning.runs.deco_controller import AdaptiveDeco, StaticDeco
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.theory._planning.closed_loop import Setting
 

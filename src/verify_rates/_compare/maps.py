@@ -24,18 +24,19 @@ from verify_rates._compare.answer.doubts import join_doubts
 from verify_rates._compare.answer.map_text import tabulate_runs
 from verify_rates._compare.answer.panels import panels_of
 from verify_rates._compare.answer.result import Basis, Pending, Point, Study
-from verify_rates._compare.question.entries import Entry, read_entry
-from verify_rates._compare.question.grid import Grid, as_axes, fix_at_cell, list_cells
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.rivals import list_rivals
-from verify_rates._compare.question.task import Task
 from verify_rates._compare.replay import with_experiments
-from verify_rates._compare.runs.entrant import SGD, Entrant
-from verify_rates._compare.work import cached_studies, compute_studies, make_entrant
+from verify_rates._compare.work import cached_studies, compute_studies
 from verify_rates._pricing.axes import Link
 from verify_rates._pricing.settings import BATCHES, Choice, Settings
 from verify_rates._support.progress import is_wanted, meanwhile, shown
 from verify_rates._support.threads import one_thread
+from verify_rates._tuning.caches import make_entrant
+from verify_rates._tuning.question.entries import Entry, read_entry
+from verify_rates._tuning.question.grid import Grid, as_axes, fix_at_cell, list_cells
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.rivals import list_rivals
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.entrant import SGD, Entrant
 from verify_rates.errors import Unsupported
 
 _Key = tuple[int, str]  # of an entrant: its task's id, and its method's label

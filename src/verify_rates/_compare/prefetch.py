@@ -14,9 +14,9 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
 
-from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._pricing.settings import BATCHES, DELTA
 from verify_rates._support.lazy_imports import later
+from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates.errors import Unsupported
 from verify_rates.problems.base import Family
 from verify_rates.solvers._user_errors import is_own

@@ -17,11 +17,11 @@ from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.short_answer import tabulate_seconds
 from verify_rates._compare.answer.text import wrap_item
-from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._pricing.number_formats import format_number, format_range
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted, meanwhile
+from verify_rates._tuning.question.plan import CONSTANT
+from verify_rates._tuning.runs.entrant import Entrant
 
 with later():
     from verify_rates._compare.study import StudyBuilder

@@ -7,12 +7,12 @@ from dataclasses import replace
 from functools import partial
 
 from verify_rates._compare.answer.result import Pending, Point, Study
-from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.runner import FRESH_SEED_OFFSET
 from verify_rates._experiment.record import FULL_PASS, Experiment
 from verify_rates._pricing.axes import Axis, Link
 from verify_rates._pricing.settings import DELTA, hyper_parameters
+from verify_rates._tuning.question.plan import CONSTANT
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.runner import FRESH_SEED_OFFSET
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import is_own

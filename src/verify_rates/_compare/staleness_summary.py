@@ -16,10 +16,10 @@ from typing import cast
 import numpy as np
 
 from verify_rates._compare.answer.result import Arrived
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.asynchronous_costs import AsynchronousCosts
-from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._pricing.settings import BUFFER, Choice
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.asynchronous_costs import AsynchronousCosts
+from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates.solvers._worker_weights import weights_of
 from verify_rates.theory._timeline.stragglers import varies
 

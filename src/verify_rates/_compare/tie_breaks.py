@@ -18,18 +18,15 @@ from typing import NamedTuple, cast
 
 from verify_rates._compare.answer.comparison import as_data, study_from_data
 from verify_rates._compare.answer.result import Point, Study
-from verify_rates._compare.answer.winners import fastest, is_undecided
-from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._compare.work import divide_cores, run_in_processes, studies_key
 from verify_rates._pricing.axes import Link
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing
+from verify_rates._tuning.ranking import SEED_FACTORS, WIDE, fastest, is_undecided
+from verify_rates._tuning.runs.entrant import Entrant
 
 with later():
     from verify_rates._compare.study import StudyBuilder
-
-SEED_FACTORS = (2, 4)  # the last one at least halves an interval
-WIDE = 2  # a time whose interval spans this factor is too uncertain to lead or to tie
 
 
 class _Slot(NamedTuple):

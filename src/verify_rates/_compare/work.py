@@ -1,8 +1,8 @@
 """Compute the results of all entrants on several cores, and cache them.
 
-``make_entrant`` gives an entrant its cache, whose stamp identifies the method's code.  ``compute_studies`` takes
-finished studies from there, and computes the others in processes.  Compilation, predictions and proofs may go ahead as
-jobs of their own, which fill the cache.  ``warn_of_long_training`` warns of a long tuning before it begins.
+``compute_studies`` takes finished studies from the cache, and computes the others in processes.  Compilation,
+predictions and proofs may go ahead as jobs of their own, which fill the cache.  ``warn_of_long_training`` warns of a
+long tuning before it begins.
 
 An ``Entrant`` is one method (``Entry``) on one problem (``Task``), with the options of the comparison (``Plan``).
 Its result is a ``Study`` of seconds for each range of networks.  A training is a race to a loss: the one that the first
@@ -29,17 +29,13 @@ from verify_rates._compare.answer.comparison import as_data, study_from_data
 from verify_rates._compare.answer.result import Study
 from verify_rates._compare.prefetch import compilation_jobs, proof_jobs
 from verify_rates._compare.preview import Preview, summarise_in_a_line
-from verify_rates._compare.question.entries import Entry
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted, meanwhile, shown
-from verify_rates._work.fingerprints import names_in, stamp_of
+from verify_rates._tuning.caches import compressor_and_graph
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._work.fingerprints import names_in
 from verify_rates._work.process_pool import shared_out, tell
 from verify_rates._work.time_left import Log, followed
-from verify_rates.solvers._caching.code_digests import stamp_of_step
-from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.theory._measurements.nonlinear_links import BentBandwidth
 
 with later():
@@ -64,36 +60,6 @@ class _JobResult(NamedTuple):
 
 
 _Job = Callable[[], _JobResult | None]
-
-
-def make_entrant(entry: Entry, task: Task, plan: Plan) -> Entrant:
-    """Return the method on the task, with a cache for its finished work."""
-    if hidden := _uncacheable_parts(entry, task, plan):
-        tell(f"the runs of {entry.label} are not kept, since a change of its {hidden[0]} could not be seen")
-    entrant = Entrant.of(entry, task, plan, _open_cache(entry, task, plan))
-    return replace(entrant, sgd_cache=_open_cache(entrant.sgd.entry, task, plan))
-
-
-def _open_cache(entry: Entry, task: Task, plan: Plan) -> Kept:
-    """Return a cache whose stamp changes with the method's code; one that stores nothing if a change could hide."""
-    if _uncacheable_parts(entry, task, plan):
-        return Kept()
-    # The texts of the compressor and the graph may name a user's functions and files, which the stamp must cover.
-    names = names_in(*_compressor_and_graph(entry, plan).values())
-    return Kept(stamp_of(entry.method, names) + stamp_of_step(entry.method, entry.variants[0]))
-
-
-def _uncacheable_parts(entry: Entry, task: Task, plan: Plan) -> list[str]:
-    """Name the parts that are objects whose content cannot be hashed."""
-    parts = ["problem"] if task.fingerprint is None else []
-    return parts + [name for name, part in _compressor_and_graph(entry, plan).items() if not isinstance(part, str)]
-
-
-def _compressor_and_graph(entry: Entry, plan: Plan) -> dict[str, object]:
-    return {
-        "compressor": entry.compressor or entry.method.compressor,
-        "graph": plan.run_options(entry).get("topology", ""),
-    }
 
 
 def compute_studies(entrants: Sequence[Entrant], jobs: int, scheduler: str | None) -> list[list[Study]]:
@@ -166,7 +132,7 @@ def run_in_processes(
 ) -> Iterator[tuple[int, Answer]]:
     """Yield the index of each item with its answer.  The processes see the files that the entrants name."""
     names = {
-        name for entrant in entrants for name in names_in(*_compressor_and_graph(entrant.entry, entrant.plan).values())
+        name for entrant in entrants for name in names_in(*compressor_and_graph(entrant.entry, entrant.plan).values())
     }
     return shared_out(work, items, processes, scheduler, sorted(filter(os.path.isfile, names)), names)
 

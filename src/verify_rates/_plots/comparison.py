@@ -12,15 +12,6 @@ from typing import NamedTuple, NotRequired, TypedDict, cast, get_type_hints
 import numpy as np
 
 from verify_rates._arguments.values import PROBLEM, number
-from verify_rates._compare.question import entries
-from verify_rates._compare.question.error_measures import MEASURES
-from verify_rates._compare.question.plan import Plan, read_batch_counts
-from verify_rates._compare.question.task import Task, is_strongly_convex
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.remarks import describe_runs
-from verify_rates._compare.runs.runner import FRESH_SEED_OFFSET, OVERSHOOT, Run
-from verify_rates._compare.runs.tuner import Tuner
-from verify_rates._compare.work import make_entrant
 from verify_rates._plots.data import Frame
 from verify_rates._pricing.axes import Axis
 from verify_rates._pricing.messages import Messages
@@ -28,6 +19,15 @@ from verify_rates._pricing.settings import BATCHES, DELTA, Choice, batches_of, h
 from verify_rates._pricing.values import as_numbers
 from verify_rates._pricing.workload import format_model_size
 from verify_rates._runs import problem_facts
+from verify_rates._tuning.caches import make_entrant
+from verify_rates._tuning.question import entries
+from verify_rates._tuning.question.error_measures import MEASURES
+from verify_rates._tuning.question.plan import Plan, read_batch_counts
+from verify_rates._tuning.question.task import Task, is_strongly_convex
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.remarks import describe_runs
+from verify_rates._tuning.runs.runner import FRESH_SEED_OFFSET, OVERSHOOT, Run
+from verify_rates._tuning.runs.tuner import Tuner
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem
 from verify_rates.solvers._learning_rate import with_gamma

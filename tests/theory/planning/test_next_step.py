@@ -10,7 +10,7 @@ from click.testing import CliRunner
 from screen import assert_fits_a_screen
 
 import verify_rates as vr
-from verify_rates._compare.question.entries import read_entry
+from verify_rates._tuning.question.entries import read_entry
 from verify_rates.cli import main
 from verify_rates.cli._commands.compare import compare
 from verify_rates.theory._notation.units import ModelSize

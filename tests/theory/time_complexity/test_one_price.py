@@ -11,14 +11,14 @@ from click.testing import CliRunner
 from matplotlib.figure import Figure
 
 import verify_rates as vr
-from verify_rates._compare.question.entries import read_entry
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.problems import read_tasks
-from verify_rates._compare.runs.entrant import Entrant
 from verify_rates._plots.data import accuracy_arguments, data_time_to_accuracy
 from verify_rates._plots.history import positions
 from verify_rates._pricing.axes import make_axes
 from verify_rates._pricing.settings import hyper_parameters
+from verify_rates._tuning.question.entries import read_entry
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.problems import read_tasks
+from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates.cli import main
 from verify_rates.solvers.method import methods
 

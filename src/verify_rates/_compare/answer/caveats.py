@@ -20,11 +20,12 @@ from verify_rates._compare.answer.result import Study
 from verify_rates._compare.answer.tables import format_setting
 from verify_rates._compare.answer.text import Sweep, group_by_problem
 from verify_rates._compare.answer.tuned_values import reduced_method
-from verify_rates._compare.answer.winners import fastest, warn_of_early_cuts
-from verify_rates._compare.question.deco_options import STATIC
+from verify_rates._compare.answer.winners import warn_of_early_cuts
 from verify_rates._pricing.number_formats import format_range
 from verify_rates._pricing.settings import DELTA
 from verify_rates._support.lists import join_with_and
+from verify_rates._tuning.question.deco_options import STATIC
+from verify_rates._tuning.ranking import fastest
 
 FAIR_BASELINE = "'sgd_momentum(beta=[0, 0.5, 0.9])'"
 

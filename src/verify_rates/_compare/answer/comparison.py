@@ -43,8 +43,7 @@ from verify_rates._compare.answer.result import (
     Tuning,
 )
 from verify_rates._compare.answer.short_answer import short_answer
-from verify_rates._compare.answer.winners import summarise, tied
-from verify_rates._compare.question.grid import list_cells
+from verify_rates._compare.answer.winners import summarise
 from verify_rates._experiment.record import Experiment
 from verify_rates._pricing.axes import Range
 from verify_rates._pricing.settings import Settings
@@ -52,6 +51,8 @@ from verify_rates._support import views
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain, plain
+from verify_rates._tuning.question.grid import list_cells
+from verify_rates._tuning.ranking import tied
 from verify_rates.checks._processes import optional, tell
 from verify_rates.checks.reports.report import save_text
 from verify_rates.errors import Unsupported, UsageError

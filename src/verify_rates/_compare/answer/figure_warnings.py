@@ -7,9 +7,9 @@ from collections.abc import Iterator, Sequence
 from verify_rates._compare.answer.doubts import list_warnings, warn_of_mean_model
 from verify_rates._compare.answer.races import Race
 from verify_rates._compare.answer.tuned_values import name_as_tuned
-from verify_rates._compare.answer.winners import fastest
 from verify_rates._pricing.number_formats import UNCOMPRESSED
 from verify_rates._support.folders import without_folders
+from verify_rates._tuning.ranking import fastest
 
 
 def list_figure_warnings(races: Sequence[Race], *, of_winners: bool = True) -> list[str]:

@@ -20,9 +20,9 @@ from typing import NamedTuple
 from verify_rates._compare.answer.races import Race, Split
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.tuned_values import describe_settings, name_as_tuned
-from verify_rates._compare.answer.winners import TIE, fastest, is_undecided
 from verify_rates._pricing.number_formats import format_number, format_range, format_ratio
 from verify_rates._support.lists import join_with_and
+from verify_rates._tuning.ranking import TIE, fastest, is_undecided
 
 
 class Finish(NamedTuple):

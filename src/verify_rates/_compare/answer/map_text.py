@@ -27,11 +27,11 @@ from verify_rates._compare.answer.races import Race
 from verify_rates._compare.answer.short_answer import heading_of, name_defaults, warn_of_step_sizes, write_closing
 from verify_rates._compare.answer.tables import align_columns, describe_choice
 from verify_rates._compare.answer.tuned_values import describe_settings, tuned_values
-from verify_rates._compare.answer.winners import fastest, is_undecided
-from verify_rates._compare.question.grid import NETWORK, Cell
 from verify_rates._pricing.number_formats import format_number, format_range, format_ratio
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import COLUMNS, paragraphs, wrapped
+from verify_rates._tuning.question.grid import NETWORK, Cell
+from verify_rates._tuning.ranking import fastest, is_undecided
 
 LIMITS = {"tau": (0,), "H": (1,), "delta": (1,), "buffer": (1,)}  # no map can reach past these; by default past 0
 

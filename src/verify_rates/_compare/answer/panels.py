@@ -18,9 +18,9 @@ from typing import Protocol
 from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
-from verify_rates._compare.answer.winners import fastest, tied
-from verify_rates._compare.question.grid import NETWORK, Cell, list_cells
 from verify_rates._pricing.number_formats import format_number, format_quantity
+from verify_rates._tuning.question.grid import NETWORK, Cell, list_cells
+from verify_rates._tuning.ranking import fastest, tied
 
 
 class Map(Sweep, Protocol):

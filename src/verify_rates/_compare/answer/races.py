@@ -16,7 +16,8 @@ from itertools import chain
 from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
-from verify_rates._compare.answer.winners import fastest, points_by_network, tied
+from verify_rates._compare.answer.winners import points_by_network
+from verify_rates._tuning.ranking import fastest, tied
 
 _SHARDS = re.compile(r" \(shards=\w+\)$")  # it ends the name of a problem that differs from another in its split alone
 

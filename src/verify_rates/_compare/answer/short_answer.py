@@ -18,10 +18,10 @@ from verify_rates._compare.answer.races import Race, make_races
 from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates._compare.answer.tables import BOUND_LABELS, align_columns, rows_of_study
 from verify_rates._compare.answer.text import Sweep
-from verify_rates._compare.answer.winners import TIE
 from verify_rates._pricing.number_formats import format_number, format_quantity, format_ratio
 from verify_rates._support.lists import counted
 from verify_rates._support.screen import COLUMNS, paragraphs, wrapped
+from verify_rates._tuning.ranking import TIE
 from verify_rates.theory._symbolic.vectors.hints import Hint
 
 FASTEST, TIED, UNDECIDED = "*", "=", "?"

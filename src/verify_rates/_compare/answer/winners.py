@@ -1,8 +1,6 @@
-"""Decide which methods are fastest, and summarise that for the details of a comparison.
+"""Summarise which methods are fastest, for the details of a comparison.
 
-Two methods tie if their times are within the factor 1.1, or within 1.25 with overlapping 95 % intervals.  If the
-intervals overlap at a larger distance, the first place is undecided.  ``summarise`` writes the winners, the settings
-that did not pay, the quality of the prediction and the worst case.
+``summarise`` writes the winners, the settings that did not pay, the quality of the prediction and the worst case.
 
 The functions see one problem at a time.  There are one or two ``sweeps``, over the latency and over the bandwidth.
 ``groups[s][m].points[k]`` has the seconds of method m on network k of sweep s.  ``tuned`` is the measured time, with
@@ -27,14 +25,9 @@ from verify_rates._compare.answer.text import (
     wrap_item,
     write_verdict,
 )
-from verify_rates._support.lazy_imports import later
 from verify_rates._support.lists import counted, join_with_and
+from verify_rates._tuning.ranking import TIE, fastest, is_undecided, tied
 
-with later():
-    from scipy import special
-
-TIE = 1.1  # times within this factor tie, since all parameters are tuned on grids
-NEAR = 1.25  # times within this factor tie if their intervals overlap
 MAX_PAIRS = 3  # that are named for the worst case
 
 
@@ -64,45 +57,6 @@ def points_by_network(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]
             network = frozenset({**sweep.fixed, sweep.axis: value}.items())
             networks[network] = [study.points[index] for study in group]
     return list(networks.values())
-
-
-def fastest(points: Sequence[Point]) -> tuple[int, ...]:
-    """Return the indices of the fastest method, and of those that the runs do not show to be slower."""
-    converged = [point for point in points if math.isfinite(point.tuned)]
-    if not converged:
-        return ()
-    best = min(converged, key=lambda point: point.tuned)
-
-    def may_be_as_fast(point: Point) -> bool:
-        is_close = point.tuned <= TIE * best.tuned
-        intervals_overlap = point.tuned_low <= best.tuned_high
-        return is_close or intervals_overlap or _start_decides(best, point)
-
-    return tuple(index for index, point in enumerate(points) if may_be_as_fast(point))
-
-
-def _start_decides(best: Point, other: Point) -> bool:
-    """Return whether the other method wins from some start in a trace, and a paired t-test leaves the lead open.
-
-    On a recorded bandwidth trace, all methods are timed from the same several points in time.
-    """
-    leads = [theirs - own for own, theirs in zip(best.tuned_by_start, other.tuned_by_start, strict=False)]
-    if all(lead > 0 for lead in leads):  # without a trace there are none
-        return False
-    standard_error = statistics.stdev(leads) / math.sqrt(len(leads))
-    return statistics.fmean(leads) <= special.stdtrit(len(leads) - 1, 0.975) * standard_error
-
-
-def tied(points: Sequence[Point]) -> tuple[int, ...]:
-    """Return the indices of the fastest method and of those that tie with it.  A wide interval makes no tie."""
-    indices = fastest(points)
-    least = min((points[index].tuned for index in indices), default=math.inf)
-    return tuple(index for index in indices if points[index].tuned <= NEAR * least)
-
-
-def is_undecided(points: Sequence[Point]) -> bool:
-    """Return whether a method is far behind the fastest, but their intervals overlap."""
-    return tied(points) != fastest(points)
 
 
 def _describe_winners(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:

@@ -18,11 +18,11 @@ from dataclasses import dataclass, field
 import numpy as np
 import sympy as sp
 
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import Runner
 from verify_rates._compare.theory.promises import Promise, measure_excess, run_at_promised_step
 from verify_rates._pricing.number_formats import format_condition, format_settings
 from verify_rates._pricing.settings import BATCHES, Settings, batches_of, without_batches
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.runner import Runner
 from verify_rates.theory._time_complexity.law import Law
 
 DIVERGENT = 1e6  # times the bound; a larger error is worded as a divergence

@@ -19,14 +19,14 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates._compare.answer.result import Exponent, Growth
-from verify_rates._compare.question.error_measures import MEASURES
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import MAX_STEPS, Convergence, Runner
-from verify_rates._compare.runs.step_size_search import confirm_step_size, guess_start, search_step_size
 from verify_rates._compare.theory.bound_tester import BoundTester
 from verify_rates._compare.theory.hard_tasks import make_hard_task
 from verify_rates._pricing.settings import Settings
 from verify_rates._support.progress import doing
+from verify_rates._tuning.question.error_measures import MEASURES
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.runner import MAX_STEPS, Convergence, Runner
+from verify_rates._tuning.runs.step_size_search import confirm_step_size, guess_start, search_step_size
 
 SLACK = 0.25  # by which two exponents may differ; in theorems they differ by 1/2 or more
 FAR_FACTOR = 64  # on a parameter, to take the bound far out

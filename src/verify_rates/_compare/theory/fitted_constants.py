@@ -25,7 +25,6 @@ from typing import NamedTuple, cast
 
 import sympy as sp
 
-from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._compare.theory.bounded_method import BoundedMethod
 from verify_rates._compare.theory.promises import Promise
 from verify_rates._compare.theory.rates import setup_of
@@ -33,6 +32,7 @@ from verify_rates._guarantees.assumptions import Arguments, ClassOfRun, noise_at
 from verify_rates._guarantees.tuned_bound import tuned_upwards
 from verify_rates._pricing.settings import BATCHES, DELTA, Choice, batches_of, hyper_parameters
 from verify_rates._support.significant_digits import round_towards
+from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._lyapunov.fitted_constants import SHORT_QUEUE, refitted
 from verify_rates.theory._lyapunov.proof.rate_choice import rounds_to

@@ -21,9 +21,9 @@ from dataclasses import replace
 from functools import cached_property, partial
 
 from verify_rates._compare.answer.result import Basis, Exponent, Gap, Pending, Point, Study
-from verify_rates._compare.question.task import Task
 from verify_rates._pricing.settings import BATCHES, without_batches
 from verify_rates._support.lazy_imports import later
+from verify_rates._tuning.question.task import Task
 
 with later():
     from verify_rates._compare.theory.bounded_method import BoundedMethod

@@ -14,8 +14,8 @@ from dataclasses import replace
 
 import numpy as np
 
-from verify_rates._compare.question.task import Task
 from verify_rates._guarantees.assumptions import noise_at_minimiser
+from verify_rates._tuning.question.task import Task
 from verify_rates.problems.families.hard import Hard
 
 HARD_TARGETS = {True: 0.01, False: 0.05}  # as fractions of the first error, with and without strong convexity

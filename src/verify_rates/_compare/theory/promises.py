@@ -17,9 +17,9 @@ from typing import NamedTuple
 import numpy as np
 from scipy import special
 
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import FRESH_SEED_OFFSET, MAX_STEPS, Run, Runner
 from verify_rates._pricing.settings import Choice, Settings
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.runner import FRESH_SEED_OFFSET, MAX_STEPS, Run, Runner
 
 SIGNIFICANCE = 1e-6  # of the test whether runs lie above a bound
 TEST_SEEDS = 32  # of that test

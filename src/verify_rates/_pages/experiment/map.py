@@ -8,11 +8,11 @@ from pathlib import Path
 from verify_rates._compare.answer import map_text
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.panels import describe_cell, panels_of
-from verify_rates._compare.question.grid import list_cells
 from verify_rates._pages.claim_markdown import prose
 from verify_rates._pages.experiment.calls import command
 from verify_rates._pages.experiment.stored_results import Stored
 from verify_rates._pricing.number_formats import format_number
+from verify_rates._tuning.question.grid import list_cells
 from verify_rates.theory._experiment import Map
 
 SMALL_TASKS = "These are simulations of small tasks, so a missing gain refutes no paper."

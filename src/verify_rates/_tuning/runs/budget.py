@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from verify_rates._compare.question.plan import LINEAR
-from verify_rates._compare.question.task import TargetRun
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.schedule_tuner import Schedules
-from verify_rates._compare.runs.step_size_search import guess_start
 from verify_rates._pricing.settings import without_batches
+from verify_rates._tuning.question.plan import LINEAR
+from verify_rates._tuning.question.task import TargetRun
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.schedule_tuner import Schedules
+from verify_rates._tuning.runs.step_size_search import guess_start
 from verify_rates.errors import UsageError
 
 

@@ -12,12 +12,12 @@ from typing import cast
 
 import numpy as np
 
-from verify_rates._compare.question.entries import DELAY, MethodSpec, read_entry
-from verify_rates._compare.question.task import gradient_spread
 from verify_rates._experiment.record import FULL_PASS, Experiment
 from verify_rates._experiment.runs import in_numbers
 from verify_rates._pricing.axes import READERS
 from verify_rates._pricing.run_seconds import with_defaults
+from verify_rates._tuning.question.entries import DELAY, MethodSpec, read_entry
+from verify_rates._tuning.question.task import gradient_spread
 from verify_rates.errors import UsageError
 from verify_rates.problems._digest import fingerprint_of
 from verify_rates.problems._gradient_accumulation import is_noisy

@@ -19,9 +19,6 @@ from typing import cast, get_type_hints
 
 from verify_rates._arguments import userfile
 from verify_rates._arguments.spellings import read_delta, split_method
-from verify_rates._compare.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
-from verify_rates._compare.question.outer_rate import find_outer_rate
-from verify_rates._compare.question.task import Task
 from verify_rates._pricing.axes import READERS
 from verify_rates._pricing.messages import CONTRACTIVE, MASK, Messages
 from verify_rates._pricing.settings import (
@@ -32,6 +29,9 @@ from verify_rates._pricing.settings import (
     outer_rate_setting,
 )
 from verify_rates._pricing.values import as_list, as_numbers, require_an_exchange
+from verify_rates._tuning.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
+from verify_rates._tuning.question.outer_rate import find_outer_rate
+from verify_rates._tuning.question.task import Task
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._sampling import SAMPLING_WORDS

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.probes import is_plain_sgd
 from verify_rates._pricing.settings import BATCHES, Choice, without_batches
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.probes import is_plain_sgd
 
 
 class SpecialCase(NamedTuple):

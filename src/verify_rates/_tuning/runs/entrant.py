@@ -17,12 +17,6 @@ from functools import cached_property
 
 import numpy as np
 
-from verify_rates._compare.question.entries import DELAY, Entry, choose_compressor, read_entry
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.asynchronous_costs import AsynchronousCosts
-from verify_rates._compare.runs.runner import Runner
-from verify_rates._compare.runs.search_space import SearchSpace
 from verify_rates._pricing.axes import Axis, Link
 from verify_rates._pricing.costs import Costs
 from verify_rates._pricing.messages import Messages
@@ -39,6 +33,12 @@ from verify_rates._pricing.settings import (
 )
 from verify_rates._pricing.trace_costs import TraceCosts
 from verify_rates._pricing.workload import STOCHASTIC_OPERATIONS, batches_of_gradient, format_model_size
+from verify_rates._tuning.question.entries import DELAY, Entry, choose_compressor, read_entry
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.asynchronous_costs import AsynchronousCosts
+from verify_rates._tuning.runs.runner import Runner
+from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._gradient_accumulation import is_noisy
 from verify_rates.solvers._caching.result_cache import Kept

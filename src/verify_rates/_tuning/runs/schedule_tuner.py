@@ -20,12 +20,12 @@ from dataclasses import dataclass
 
 import numpy as np
 
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.curves import resample_seeds, round_up_to_rounds
-from verify_rates._compare.runs.runner import DECIMALS, FRESH_SEED_OFFSET, MAX_STEPS, Convergence, Run, Runner
-from verify_rates._compare.runs.step_size_search import LUCKY, MAX_HALVINGS, PATIENCE, STALLED, Ending, Start, Tuned
 from verify_rates._pricing.settings import Choice, Settings
 from verify_rates._support.line_search import climbed
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.curves import resample_seeds, round_up_to_rounds
+from verify_rates._tuning.runs.runner import DECIMALS, FRESH_SEED_OFFSET, MAX_STEPS, Convergence, Run, Runner
+from verify_rates._tuning.runs.step_size_search import LUCKY, MAX_HALVINGS, PATIENCE, STALLED, Ending, Start, Tuned
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED
 
 RECORDS = 16  # errors that a run with fresh seeds records

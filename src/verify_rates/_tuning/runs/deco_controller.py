@@ -30,17 +30,17 @@ from typing import TypeVar
 
 import numpy as np
 
-from verify_rates._compare.question.deco_options import Control
-from verify_rates._compare.question.entries import DELAY
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.runner import Record, Run, Runner
-from verify_rates._compare.runs.search_space import Known, SearchSpace, Steps
 from verify_rates._pricing.axes import Link
 from verify_rates._pricing.bandwidth_trace import Recording
 from verify_rates._pricing.costs import Bits
 from verify_rates._pricing.settings import BATCHES, DELTA, POWERS_OF_TWO, Choice, Setting, Settings, batches_of
 from verify_rates._pricing.trace_costs import TraceCosts
+from verify_rates._tuning.question.deco_options import Control
+from verify_rates._tuning.question.entries import DELAY
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.runner import Record, Run, Runner
+from verify_rates._tuning.runs.search_space import Known, SearchSpace, Steps
 from verify_rates.solvers._engine import arrays
 from verify_rates.solvers._engine.curves import Stop
 from verify_rates.solvers._engine.engine_choice import Float32

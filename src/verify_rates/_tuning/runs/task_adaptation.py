@@ -12,11 +12,11 @@ from dataclasses import replace
 
 import numpy as np
 
-from verify_rates._compare.question.entries import DELAY, Entry
-from verify_rates._compare.question.plan import Plan
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.runner import PROBE_STEP
+from verify_rates._tuning.question.entries import DELAY, Entry
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.runner import PROBE_STEP
 
 STEPS = 8
 ROUNDING = 1e-9  # of the mean of the workers' moves, relative to the largest move

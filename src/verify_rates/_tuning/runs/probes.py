@@ -16,11 +16,11 @@ from typing import NamedTuple, cast
 
 import numpy as np
 
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.entrant import SGD, Entrant
-from verify_rates._compare.runs.runner import FEW_STEPS, Runner
 from verify_rates._pricing.messages import Messages
 from verify_rates._pricing.settings import BATCHES, BUFFER, DELTA, Choice, Settings, hyper_parameters
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.entrant import SGD, Entrant
+from verify_rates._tuning.runs.runner import FEW_STEPS, Runner
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._gradient_accumulation import is_noisy

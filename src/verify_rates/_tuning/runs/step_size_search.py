@@ -18,10 +18,10 @@ import math
 from enum import StrEnum
 from typing import NamedTuple
 
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.runner import LONG_RUN, MAX_STEPS, Convergence, Runner
 from verify_rates._pricing.settings import Settings
 from verify_rates._support.line_search import climbed
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.runner import LONG_RUN, MAX_STEPS, Convergence, Runner
 
 FIRST_HORIZON_IN_LAGS = 100  # a lag is the steps until a gradient has reached every worker
 MAX_FIRST_HORIZON = 3200  # steps, unless a gradient is under way for longer

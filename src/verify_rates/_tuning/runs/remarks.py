@@ -9,12 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
 
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.probes import is_plain_sgd, keeps_models_apart
-from verify_rates._compare.runs.step_size_search import Ending, Tuned
 from verify_rates._pricing.number_formats import MEAN_MODEL, UNCOMPRESSED, format_number, format_percent, format_range
 from verify_rates._pricing.settings import DELTA, Choice
 from verify_rates._support.significant_digits import round_to_digits
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.probes import is_plain_sgd, keeps_models_apart
+from verify_rates._tuning.runs.step_size_search import Ending, Tuned
 from verify_rates.problems._gradient_accumulation import is_noisy
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._timeline.symbolic_timeline import entries_of

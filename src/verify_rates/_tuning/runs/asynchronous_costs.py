@@ -14,10 +14,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
-from verify_rates._compare.question.entries import DELAY
 from verify_rates._pricing.axes import Link
 from verify_rates._pricing.costs import Costs
 from verify_rates._pricing.settings import BUFFER, POWERS_OF_TWO, Choice, Settings, batches_of
+from verify_rates._tuning.question.entries import DELAY
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
 from verify_rates.theory._time_complexity.step_price import Network

@@ -25,17 +25,17 @@ from typing import NamedTuple, cast
 import numpy as np
 from scipy import special
 
-from verify_rates._compare.question.entries import DELAY
-from verify_rates._compare.question.error_measures import MEASURES, describe_error
-from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.curves import Curve, running_mean
-from verify_rates._compare.runs.divergence import ends_far_above, is_rising, leaves_target
 from verify_rates._pricing.messages import Messages
 from verify_rates._pricing.number_formats import format_percent
 from verify_rates._pricing.settings import DELTA, Choice, Settings, batches_of, hyper_parameters
 from verify_rates._pricing.values import MAX_STEPS
 from verify_rates._support.significant_digits import round_to_digits
+from verify_rates._tuning.question.entries import DELAY
+from verify_rates._tuning.question.error_measures import MEASURES, describe_error
+from verify_rates._tuning.question.plan import CONSTANT
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.curves import Curve, running_mean
+from verify_rates._tuning.runs.divergence import ends_far_above, is_rising, leaves_target
 from verify_rates._work.process_pool import shared_out
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.result_cache import Kept

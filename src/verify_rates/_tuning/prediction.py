@@ -15,14 +15,14 @@ import math
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
-from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.question.task import Task
-from verify_rates._compare.runs.curves import round_up_to_rounds
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.search_space import SearchSpace
-from verify_rates._compare.runs.special_case import SpecialCase
-from verify_rates._compare.runs.tuner import FEW_ROUNDS, NO_PREDICTION
 from verify_rates._pricing.settings import Choice, batches_of, hyper_parameters
+from verify_rates._tuning.question.plan import CONSTANT
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.curves import round_up_to_rounds
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.search_space import SearchSpace
+from verify_rates._tuning.runs.special_case import SpecialCase
+from verify_rates._tuning.runs.tuner import FEW_ROUNDS, NO_PREDICTION
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._quadratic.prediction import Forecast, Prediction, QuadraticModel, quadratic_model

@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from verify_rates._compare.question.entries import Entry, read_entry
-from verify_rates._compare.question.task import Task
+from verify_rates._tuning.question.entries import Entry, read_entry
+from verify_rates._tuning.question.task import Task
 from verify_rates.problems.families.network import Network
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.method import _BuiltIn, get_method

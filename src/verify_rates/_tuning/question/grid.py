@@ -16,10 +16,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import get_type_hints
 
-from verify_rates._compare.question.entries import Entry, read_entry
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, READERS, Axis, Link, Range, read_values
 from verify_rates._pricing.values import as_numbers
 from verify_rates._support.lists import join_with_and
+from verify_rates._tuning.question.entries import Entry, read_entry
 from verify_rates.errors import UsageError
 
 MAX_CELLS, MAX_VALUES = 144, 16

@@ -13,10 +13,10 @@ from dataclasses import replace
 from pathlib import Path
 
 from verify_rates._arguments.spellings import read_target
-from verify_rates._compare.question.entries import is_convex
-from verify_rates._compare.question.error_measures import MEASURES
-from verify_rates._compare.question.task import Task, describe_problem, is_strongly_convex
 from verify_rates._pricing.values import as_list, as_number
+from verify_rates._tuning.question.entries import is_convex
+from verify_rates._tuning.question.error_measures import MEASURES
+from verify_rates._tuning.question.task import Task, describe_problem, is_strongly_convex
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import Dataset, get_data

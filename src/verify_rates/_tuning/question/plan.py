@@ -11,11 +11,11 @@ import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from verify_rates._compare.question.entries import Entry
 from verify_rates._pricing.axes import Axis, Link
 from verify_rates._pricing.bandwidth_trace import Recording
 from verify_rates._pricing.settings import BATCH_COUNTS
 from verify_rates._pricing.values import as_numbers
+from verify_rates._tuning.question.entries import Entry
 from verify_rates.errors import UsageError, whole
 
 SCHEDULES = CONSTANT, LINEAR = "constant", "linear"

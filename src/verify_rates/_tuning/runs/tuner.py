@@ -16,14 +16,14 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from verify_rates._compare.question.plan import CONSTANT
-from verify_rates._compare.runs import schedule_tuner, step_size_search
-from verify_rates._compare.runs.entrant import Entrant
-from verify_rates._compare.runs.runner import MAX_STEPS, Convergence, Record, Runner
-from verify_rates._compare.runs.search_space import SearchSpace
-from verify_rates._compare.runs.special_case import SpecialCase
-from verify_rates._compare.runs.step_size_search import LUCKY, PATIENCE, Ending, Start, Tuned, guess_start
 from verify_rates._pricing.settings import Choice, Settings, batches_of
+from verify_rates._tuning.question.plan import CONSTANT
+from verify_rates._tuning.runs import schedule_tuner, step_size_search
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.runner import MAX_STEPS, Convergence, Record, Runner
+from verify_rates._tuning.runs.search_space import SearchSpace
+from verify_rates._tuning.runs.special_case import SpecialCase
+from verify_rates._tuning.runs.step_size_search import LUCKY, PATIENCE, Ending, Start, Tuned, guess_start
 from verify_rates.theory._quadratic.prediction import Prediction
 
 MAX_DISAGREEMENT = 1.5  # a prediction has failed if the run at its choice differs by a larger factor

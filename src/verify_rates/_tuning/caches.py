@@ -1,0 +1,44 @@
+"""Give an entrant the cache of its runs, whose stamp identifies the method's code."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from verify_rates._tuning.question.entries import Entry
+from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._work.fingerprints import names_in, stamp_of
+from verify_rates._work.process_pool import tell
+from verify_rates.solvers._caching.code_digests import stamp_of_step
+from verify_rates.solvers._caching.result_cache import Kept
+
+
+def make_entrant(entry: Entry, task: Task, plan: Plan) -> Entrant:
+    """Return the method on the task, with a cache for its finished work."""
+    if hidden := _uncacheable_parts(entry, task, plan):
+        tell(f"the runs of {entry.label} are not kept, since a change of its {hidden[0]} could not be seen")
+    entrant = Entrant.of(entry, task, plan, _open_cache(entry, task, plan))
+    return replace(entrant, sgd_cache=_open_cache(entrant.sgd.entry, task, plan))
+
+
+def _open_cache(entry: Entry, task: Task, plan: Plan) -> Kept:
+    """Return a cache whose stamp changes with the method's code; one that stores nothing if a change could hide."""
+    if _uncacheable_parts(entry, task, plan):
+        return Kept()
+    # The texts of the compressor and the graph may name a user's functions and files, which the stamp must cover.
+    names = names_in(*compressor_and_graph(entry, plan).values())
+    return Kept(stamp_of(entry.method, names) + stamp_of_step(entry.method, entry.variants[0]))
+
+
+def _uncacheable_parts(entry: Entry, task: Task, plan: Plan) -> list[str]:
+    """Name the parts that are objects whose content cannot be hashed."""
+    parts = ["problem"] if task.fingerprint is None else []
+    return parts + [name for name, part in compressor_and_graph(entry, plan).items() if not isinstance(part, str)]
+
+
+def compressor_and_graph(entry: Entry, plan: Plan) -> dict[str, object]:
+    return {
+        "compressor": entry.compressor or entry.method.compressor,
+        "graph": plan.run_options(entry).get("topology", ""),
+    }
