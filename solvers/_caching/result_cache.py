@@ -15,6 +15,8 @@ from verify_rates.solvers._kernels import cache_keys
 from verify_rates.solvers._kernels.locks import in_turn
 
 PATIENCE = 120  # seconds to wait for the result of another process
+MOST_BYTES = 2**28  # of one topic; beyond them its oldest files go
+TRIM_EVERY = 2**22  # written bytes, on average
 
 Data = TypeVar("Data")
 
@@ -49,16 +51,22 @@ class Kept:
     def find(self, key: object) -> object | None:
         name = self._name(key)
         if self.stamp and name not in self._known:
-            with suppress(OSError, ValueError, TypeError, KeyError):  # it is missing, or a kill cut it short
-                self._known[name] = json.loads(self._file(name).read_text())["kept"]
+            with suppress(OSError, ValueError, TypeError, KeyError, RecursionError):  # it is missing or damaged
+                stored = json.loads(self._file(name).read_text())
+                if stored["checksum"] == _checksum(name, stored["kept"]):
+                    self._known[name] = stored["kept"]
         return self._known.get(name)
 
     def keep(self, key: object, data: object) -> None:
-        name, text = self._name(key), json.dumps({"kept": data}, default=float)
-        self._known[name] = json.loads(text)["kept"]
+        name = self._name(key)
+        self._known[name] = data = json.loads(json.dumps(data, default=float))
         if not self.stamp:
             return
         file = self._file(name)
+        text = json.dumps({"kept": data, "checksum": _checksum(name, data)})
+        # Listing a folder is slow.  The name is a hash, so it serves as a coin that needs no count of what was written.
+        if int(name, 16) % TRIM_EVERY < len(text):
+            _remove_oldest(file.parent)
         try:
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text)
@@ -70,3 +78,17 @@ class Kept:
 
     def _file(self, name: str) -> Path:
         return (self.root or folder()) / self.topic / f"{name}.json"
+
+
+def _checksum(name: str, data: object) -> str:
+    return hashlib.sha256(json.dumps([name, data]).encode()).hexdigest()[:16]
+
+
+def _remove_oldest(topic: Path) -> None:
+    with suppress(OSError):  # other processes remove files too
+        facts = {file: file.stat() for file in topic.glob("*.json")}
+        size = 0
+        for file in sorted(facts, key=lambda file: facts[file].st_mtime, reverse=True):
+            size += facts[file].st_size
+            if size > MOST_BYTES:
+                file.unlink(missing_ok=True)

@@ -7,6 +7,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.proofs_check.checker import seal
+from verify_rates.solvers._caching.result_cache import _checksum
 from verify_rates.solvers.method import REGISTRY
 from verify_rates.theory._lyapunov.state_theorem import answer
 
@@ -53,6 +54,7 @@ def test_a_damaged_theorem_is_sought_again(searches, tmp_path, damage):
         certificate["sha256"] = seal(certificate)
     if damage == "no certificate":
         record["kept"]["certificate"] = []
+    record["checksum"] = _checksum(file.stem, record["kept"])  # so that only the checker can notice
     file.write_text(json.dumps(record)[: 100 if damage == "cut off" else None])
     assert formula().inequality == true
     assert len(searches) == 2

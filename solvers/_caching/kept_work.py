@@ -1,0 +1,99 @@
+"""Where a guarantee keeps its finished work: under a hash of all that decides it.
+
+``store_of_setup`` serves work on one method, problem, compressor and graph.  A user's step counts by its traced graphs,
+which hold every number that it reads.  Nothing shows all that a user's problem, compressor or operator reads, so their
+work gets a store that writes nothing to disk.
+
+    store_of_setup("tunings", setup).get([target, steps], tune)
+"""
+
+from __future__ import annotations
+
+import dataclasses
+import hashlib
+import os
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import numpy as np
+
+from verify_rates._support.lazy_imports import later
+from verify_rates.solvers._caching.code_digests import package_digest, stamp_of_step, versions
+from verify_rates.solvers._caching.result_cache import Kept
+from verify_rates.solvers._engine.history import Setup
+from verify_rates.solvers._tracing.side_effects import fingerprint
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers.method import Method, at
+from verify_rates.solvers.oracle import Oracle
+
+with later():
+    from verify_rates.problems._digest import fingerprint_of
+
+SWITCH = "VERIFY_RATES_KEEP_THEOREMS"
+
+
+class _NoKey(Exception):
+    """A change of this part could go unnoticed."""
+
+
+def store_of_setup(topic: str, setup: Setup) -> Kept:
+    """Return the store for work on this setup.  Seeds, steps and the engine belong into the key, where they matter."""
+    setup = setup.as_it_ran()
+    options = [setup.options.get(name) for name in ("sampled", "delays", "dtype")]
+    parts = [setup.hyper, setup.compressor, setup.topology, setup.x0, setup.batches, options]
+    return store_of(topic, setup.method, at(setup.method.hypers(**setup.hyper), 0), setup.problem, parts)
+
+
+def store_of(topic: str, method: Method, hyper: NamedTuple, problem: Oracle | None, parts: object = ()) -> Kept:
+    """Return the store for a step, perhaps on a problem.  ``parts`` are plain data, arrays, compressors and graphs."""
+    if os.environ.get(SWITCH) == "0":
+        return Kept()
+    try:
+        texts = [*_texts_of([parts, hyper]), *_texts_of_step(method, hyper), *_texts_of_problem(problem)]
+    except _NoKey:
+        return Kept()
+    return Kept(hashlib.sha256(repr([package_digest(), versions(), texts]).encode()).hexdigest(), topic)
+
+
+def _texts_of_step(method: Method, hyper: NamedTuple) -> Iterator[str]:
+    program = method.program
+    if program.adapter or method.origin or not (graphs := program.key(hyper)):
+        raise _NoKey
+    if not program.ours and any("operate" in graph.words for graph in program.every(hyper, moving=())):
+        raise _NoKey
+    yield from (graphs, fingerprint(program.source), stamp_of_step(method, hyper))
+    yield repr([method.name, method.shapes, method.rounds(hyper)])
+
+
+def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
+    if problem is None:
+        return
+    single = getattr(problem, "single", problem)  # of accumulated gradients
+    has_own_code = is_own(single) or hasattr(single, "terms") or getattr(single, "runs_on_arrays", False)
+    if has_own_code or (content := fingerprint_of(problem)) is None:
+        raise _NoKey
+    yield content
+    # These notice a change in place of an array that the problem has made from its options.
+    generator = np.random.default_rng(0)
+    with np.errstate(all="ignore"):
+        gradients = problem.grads(generator.standard_normal(problem.d), generator.spawn(problem.n))
+    yield from _texts_of([problem.constants, gradients])
+
+
+def _texts_of(value: object) -> Iterator[str]:
+    """Spell a value out in full."""
+    if value is None or isinstance(value, str | int | float | range | np.generic):
+        yield repr(value)
+    elif isinstance(value, np.ndarray) and not value.dtype.hasobject:
+        yield f"{value.dtype} {value.shape} {hashlib.sha256(value.tobytes()).hexdigest()}"
+    elif isinstance(value, list | tuple | dict):
+        yield f"{len(value)} items"
+        for item in value.items() if isinstance(value, dict) else value:
+            yield from _texts_of(item)
+    elif type(value).__module__.startswith("networkx.") and hasattr(value, "edges"):
+        yield repr(sorted(value.edges))
+    elif dataclasses.is_dataclass(value) and not is_own(value):
+        yield type(value).__qualname__
+        yield from _texts_of([getattr(value, field.name) for field in dataclasses.fields(value)])
+    else:
+        raise _NoKey

@@ -1,0 +1,94 @@
+"""Kept work is found again only by the very same question, and a bad cache costs only time."""
+
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+
+import verify_rates as vr
+from verify_rates.solvers._caching import kept_work, result_cache
+from verify_rates.solvers._caching.result_cache import Kept
+
+
+@pytest.fixture(autouse=True)
+def empty_cache(tmp_path, monkeypatch):
+    monkeypatch.delenv(kept_work.SWITCH)
+    monkeypatch.setattr(result_cache, "folder", lambda: tmp_path)
+
+
+def stamp(method="sgd", problem="quadratic(n=4, d=3, mu=0.5)", gamma=0.1, **options):
+    setup = vr.simulate(method, problem, {"gamma": gamma}, steps=1, **options).setup
+    return kept_work.store_of_setup("test", setup).stamp
+
+
+class State(NamedTuple):
+    x: vr.Shared
+
+
+class Hyper(NamedTuple):
+    gamma: float
+
+
+@pytest.mark.slow
+def test_each_part_of_a_setup_changes_its_stamp():
+    changes = [
+        {},
+        {"gamma": 0.2},
+        {"x0": np.ones(3)},
+        {"problem": "quadratic(n=4, d=3, mu=0.25)"},
+        {"method": "ef_sgd", "compressor": "topk:1"},
+        {"method": "ef_sgd", "compressor": "randk:1"},
+        {"method": "gossip_sgd", "topology": "ring"},
+        {"method": "gossip_sgd", "topology": "star"},
+    ]
+    stamps = [stamp(**change) for change in changes]
+    assert all(stamps) and len(set(stamps)) == len(changes)
+    assert stamps == [stamp(**change) for change in changes]
+
+
+@pytest.mark.slow
+def test_data_and_what_a_step_reads_change_the_stamp(tmp_path):
+    file = tmp_path / "factor"
+
+    @vr.method(state=State, hyper=Hyper)
+    def reads_a_file(s, w, h, t):
+        return State(s.x - float(file.read_text()) * h.gamma * vr.mean(w, vr.grad(w, s.x)))
+
+    file.write_text("1")
+    problem = vr.get_problem("ridge", data=(np.eye(4), np.ones(4)), n=2)
+    stamps = [stamp(reads_a_file, problem)]
+    file.write_text("2")
+    stamps.append(stamp(reads_a_file, problem))
+    problem.y[0] = 2
+    stamps.append(stamp(reads_a_file, problem))
+    assert all(stamps) and len(set(stamps)) == 3
+
+
+def test_work_with_a_users_compressor_is_not_kept():
+    @vr.compressor(delta=0.75, bits=lambda d: d)
+    def not_kept_half(v, gen):
+        return v / 2
+
+    assert not stamp("ef_sgd", compressor=not_kept_half())
+
+
+@pytest.mark.parametrize("damage", [lambda text: text.replace("1.25", "1.75"), lambda text: text[:9], lambda _: "[]"])
+def test_a_damaged_file_is_computed_again(tmp_path, damage):
+    Kept("stamp", "test").keep("key", [1.25])
+    assert Kept("stamp", "test").find("key") == [1.25]
+    (file,) = (tmp_path / "test").iterdir()
+    file.write_text(damage(file.read_text()))
+    assert Kept("stamp", "test").get("key", lambda: "anew") == "anew"
+
+
+def test_a_folder_that_cannot_be_written_costs_only_time(tmp_path):
+    (tmp_path / "test").write_text("a file in the folder's place")
+    assert Kept("stamp", "test").get("key", lambda: [1]) == [1]
+
+
+def test_a_topic_does_not_outgrow_its_limit(tmp_path, monkeypatch):
+    monkeypatch.setattr(result_cache, "MOST_BYTES", 5000)
+    monkeypatch.setattr(result_cache, "TRIM_EVERY", 1000)
+    for key in range(20):
+        Kept("stamp", "test").keep(key, "x" * 1000)
+    assert len(list((tmp_path / "test").iterdir())) == 5
