@@ -159,7 +159,10 @@ def lone(clients: np.ndarray) -> list[str]:
 def rows_of_workers(clients: np.ndarray, count: int, n: int) -> list[np.ndarray]:
     """The rows of n workers, for ``count`` clients.  With fewer workers than clients, each holds several whole ones."""
     if n > count:
-        raise UsageError(f"the data have only {count} clients, so shards=client cannot make {n} workers.")
+        raise UsageError(
+            f"the data have only {count} clients, so shards=client cannot make {n} workers; "
+            "the problem's option shards=iid pools their samples."
+        )
     workers = clients * n // count
     sizes = np.bincount(workers, minlength=n)
     if not sizes.all():

@@ -35,6 +35,7 @@ _VECTORS = 12  # of length d, which a run or the search for L holds at once
 _WORKERS = 10
 _SPLITS = {
     "homogeneous": "at random; the problem's option shards=label makes the workers differ more",
+    "ordered": "in consecutive blocks, without shuffling",
     "label": "by label",
     "dirichlet": "by Dirichlet proportions of each label",
     "copies": "as full copies",
@@ -53,8 +54,8 @@ class Sharded(Family):
     lam : weight of the regulariser, at least 0.  For a linear model also L/10000, where L is that of the loss alone.
     batch : samples a gradient, drawn with replacement from the worker's own; None: all.
     shards : how workers get samples: iid or homogeneous (shuffled), the non-IID label (sorted by label) or dirichlet,
-        copies (everybody has all), or client; None: client if the data have enough clients, else homogeneous
-        (label for network).
+        ordered (consecutive rows, as in the file), copies (everybody has all), or client; None: client if the data
+        have enough clients, else homogeneous (label for network).
     alpha : parameter of dirichlet shards.  A small value gives each worker mostly one label.
     samples : use only that many, drawn without replacement; None: all.
     features : columns of a LIBSVM file; None: its largest index.
@@ -201,7 +202,7 @@ class Sharded(Family):
 
 
 def _recorded(option: Any, found: Dataset) -> Any:
-    """The data option in a form that JSON can carry."""
+    """The data option from which the problem can be made again; if possible, in a form that JSON can carry."""
     if isinstance(option, (str, os.PathLike)):
         return os.fspath(option)
     if found.sha256 and isinstance(option, (list, tuple)):
@@ -209,7 +210,10 @@ def _recorded(option: Any, found: Dataset) -> Any:
     is_as_in_its_file = not (found.scaling or found.has_intercept or found.account.left_out)
     if is_as_in_its_file and found.clients is None and found.name and (found.sha256 or os.path.exists(found.name)):
         return found.name
-    if found.A.shape[0] * found.A.shape[1] > EMBEDDABLE or found.clients is not None or found.label:
-        return dataclasses.replace(found, name=found.name)
+    if found.A.shape[0] * found.A.shape[1] > EMBEDDABLE or found.clients is not None or found.label or found.classes:
+        if isinstance(option, Dataset):
+            return found
+        # The user may change the arrays in place before they are dealt to another number of workers.
+        return dataclasses.replace(found, A=found.A.copy(), y=found.y.copy())
     dense = found.A if isinstance(found.A, np.ndarray) else found.A.toarray()
     return {"rows": dense.tolist(), "y": found.y.tolist()}

@@ -7,7 +7,7 @@ import numpy as np
 from verify_rates.errors import UsageError
 from verify_rates.problems.base import choice, number
 
-SHARDS = ("homogeneous", "label", "dirichlet", "copies")
+SHARDS = ("homogeneous", "label", "dirichlet", "copies", "ordered")
 
 
 def shard(y: np.ndarray, n: int, how: str = "homogeneous", alpha: float = 1.0, seed: int = 0) -> list[np.ndarray]:
@@ -17,7 +17,8 @@ def shard(y: np.ndarray, n: int, how: str = "homogeneous", alpha: float = 1.0, s
     label, then cut, so that most workers see one label.  ``dirichlet``: each label's samples are dealt by proportions
     drawn from a Dirichlet distribution of parameter alpha (small: one label a worker; large: like homogeneous), so
     sizes differ; a worker left empty takes one sample from the largest.  ``copies``: every worker holds all samples, so
-    that all minimise the same function.
+    that all minimise the same function.  ``ordered``: cut without shuffling; the first N mod n workers get one sample
+    more, and none is dropped.
 
     Parameters
     ----------
@@ -39,10 +40,10 @@ def shard(y: np.ndarray, n: int, how: str = "homogeneous", alpha: float = 1.0, s
         return [np.arange(len(y))] * n
     if n > len(y):
         raise UsageError(f"n = {n} workers need at least as many samples, but there are {len(y)}.")
+    if how == "ordered":
+        return np.array_split(np.arange(len(y)), n)
     rng = np.random.default_rng([number("seed", seed, 0, whole=True), 2])
     order = rng.permutation(len(y))
-    if how == "copies":
-        return [order] * n
     if how == "dirichlet":
         return _dirichlet(y, order, n, number("alpha", alpha, 0, strict=True), rng)
     if how == "label":
