@@ -138,7 +138,7 @@ def conforms(
     if is_strategy(code):
         code = with_clients(code, getattr(at(h, 0), "gamma", 1.0), getattr(h, "H", 1))
     d, dtype = whole(d, "d", 2), found(dtype, ("float64", "float32", "bfloat16"), "dtype")
-    compressor = get_compressor(compressor, d) if isinstance(compressor, str) else compressor
+    compressor = get_compressor(compressor, d) if isinstance(compressor, str | type) else compressor
     bench = Bench(code, method, h, d, compressor, topology, dtype, tolerance)
     steps, n = (None if value is None else whole(value, name) for name, value in (("steps", steps), ("n", n)))
     bench.words(h, steps or 1)

@@ -316,6 +316,8 @@ def get_compressor(spec: Any, d: int | None = None) -> Any:
         raise UsageError(ONLY_ONE)
     if isinstance(spec, str):
         return _parsed(spec, d)
+    if isinstance(spec, type) and issubclass(spec, BaseCompressor):  # as the decorator returns it
+        return _instance(spec, {})
     _refuse_schedule(spec)
     needed = ("constants", "bits", "message_bits", "compiled", "__call__")
     if isinstance(spec, type) or not all(callable(getattr(spec, member, None)) for member in needed):
@@ -360,13 +362,18 @@ def _parsed(text: str, d: int | None) -> BaseCompressor:
     values = {key: read_value(name, key, value, kinds[key]) for key, value in texts.items()} | (
         {"k": 1} if share else {}
     )
+    made = _instance(cls, values)
+    return cls(**values | {"k": _kept(made, share, d)}) if share else made
+
+
+def _instance(cls: type[BaseCompressor], values: dict[str, object]) -> BaseCompressor:
+    """Make the compressor, or name the parameters that it still needs."""
     missing = [
         p.name for p in inspect.signature(cls).parameters.values() if p.default is p.empty and p.name not in values
     ]
     if missing:
-        raise UsageError(f"{name} needs {', '.join(missing)}; write for example {name}({missing[0]}=...).")
-    made = cls(**values)
-    return cls(**values | {"k": _kept(made, share, d)}) if share else made
+        raise UsageError(f"{cls.name} needs {', '.join(missing)}; write for example {cls.name}({missing[0]}=...).")
+    return cls(**values)
 
 
 def _kept(made: BaseCompressor, share: str, d: int | None) -> int:

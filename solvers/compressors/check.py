@@ -12,7 +12,7 @@ from typing import Any
 import numpy as np
 
 from verify_rates._support.plain_data import Plain
-from verify_rates.errors import Unsupported, UsageError
+from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._user_errors import repeats, shown
 from verify_rates.solvers.compressors import get_compressor
 
@@ -63,7 +63,8 @@ def check_compressor(
 
     Parameters
     ----------
-    compressor : object by the protocol of :mod:`verify_rates.solvers.oracle`, or its text such as ``topk(k=3)``.
+    compressor : a text such as ``topk(k=3)``, a function under :func:`verify_rates.compressor`, or an object by the
+        protocol of :mod:`verify_rates.solvers.oracle`.
     d : the dimension of the vectors.
     rng : source of all vectors and draws; by default seed 0.
     kernel : also compare the compiled version, where there is one, with the array version.
@@ -84,8 +85,9 @@ def check_compressor(
     >>> vr.check_compressor("topk(k=3)", d=10)
     []
     """
-    if isinstance(compressor, str):
-        compressor = get_compressor(compressor)
+    d = whole(d, "d", 1)
+    if isinstance(compressor, type) or not hasattr(compressor, "constants"):
+        compressor = get_compressor(compressor, d)
     rng = rng or np.random.default_rng(0)
     constants = compressor.constants(d)
     if not constants:

@@ -318,7 +318,7 @@ def test_spellings(text):
         ("hard_threshold(lam=0)", "positive"),
         ("hard_threshold(lam=-1)", "positive"),
         (3, "a compressor is a text"),
-        (TopK, "a compressor is a text"),
+        (TopK, "topk needs k"),
     ],
 )
 def test_bad_specs(spec, message):
