@@ -62,7 +62,7 @@ SHAPES = (
     Shape("a directed graph", DIRECTED, ANY_STEP | THEOREM | {"one matrix", "first", "initial"}),
     # The masked means are followed through constant steps that are written out, with gradients and gossip only.
     Shape("a mask", {"masked"}, OBJECTIVES | ANY_GRAPH | ANY_ROUNDS | THEOREM | {"same_grad", "scale"}),
-    # It is followed through steps that are written out in numbers.  The sentence says that it starts at 0.
+    # It is followed through steps that are written out in numbers.  The sentence assumes the usual start.
     Shape("a running mean of squares", {"squares"}, ANY_STEP | ANY_GRAPH | ANY_ROUNDS | DIRECTED | QUEUE | {"stale"}),
 )
 # Each descent must hold in its own round, from the first one on.  This is tested once the measure has been read.

@@ -15,7 +15,7 @@ from verify_rates.proofs_check._checker.algebra.formulas import bracketed
 from verify_rates.proofs_check._checker.algebra.vectors import OWN
 from verify_rates.proofs_check._checker.clauses import CLAUSES, DUAL_NORMS, MEANINGS, PARTS, Clause
 from verify_rates.proofs_check._checker.steps.builtin_operators import QUOTIENTS
-from verify_rates.proofs_check._checker.steps.operators import name_of
+from verify_rates.proofs_check._checker.steps.operators import is_local, name_of
 from verify_rates.proofs_check._checker.steps.problem import ERRORS, GROWTH_OF, SMOOTH, Problem, UsedClause
 from verify_rates.proofs_check._checker.steps.scripts import COMPRESSIONS, MIXINGS, SAMPLES
 
@@ -301,10 +301,14 @@ def _of_operators(problem: Problem) -> Iterator[Assumed]:
         yield _clause("shares")
     if problem.squares:
         yield _clause("squares", places=" or ".join(f"{a} and {z}" for a, z in problem.squares))
+        if not problem.directed.matrices:  # which have this clause too
+            yield _clause("usual start")  # of the momenta, the clock and the reserve
     elif any(name in QUOTIENTS for name, *_ in problem.specs):
         yield _clause("any quotients")
-    for spec in operators.declared:
+    for spec, known in operators.declared.items():
         yield _clause("declared", operator=name_of(spec))
+        if is_local(known):
+            yield _clause("local operator", operator=name_of(spec))
 
 
 def _whole_numbers(problem: Problem) -> Iterator[Assumed]:

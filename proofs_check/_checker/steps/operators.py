@@ -119,6 +119,13 @@ def _declared(data: dict) -> Known:
     )
 
 
+def is_local(known: Known) -> bool:
+    """Whether a worker's result is taken to read only that worker's arguments.  No inequality implies this."""
+    if known.mean:
+        return bool(known.mean[MEAN] == known.mean[DEVIATION])
+    return known.repeats and not known.pools
+
+
 class Operators:
     """What a problem says about operators.
 
@@ -231,8 +238,7 @@ class Calls:
         if not known.repeats and known.mean is None:  # an attacker knows all that any worker has drawn
             return self.run.whole_past()
         own, others = self.run.joint_past(arguments)
-        reads_all_workers = known.mean and known.mean[MEAN] != known.mean[DEVIATION]
-        return own, own if reads_all_workers else others
+        return own, others if is_local(known) else own
 
     def _slots(self, known: Known, arguments: Sequence[Vector], is_common: bool, call: int) -> Slots:
         """New unknowns for the result and for the hidden vectors.  With ``is_common``, all workers get the same."""

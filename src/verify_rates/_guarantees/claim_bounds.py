@@ -13,7 +13,7 @@ import bisect
 import math
 from collections.abc import Callable, Iterable
 from contextlib import suppress
-from dataclasses import fields, replace
+from dataclasses import dataclass, fields, replace
 from functools import partial
 
 import numpy as np
@@ -38,6 +38,8 @@ from verify_rates.theory.claims import Claim, _refuse_namesake, claims, letters_
 with later():
     from verify_rates._arguments.theorem_files import read_theorem
     from verify_rates.checks._attacks.growth.comparison_claims import claim_of_theorem
+    from verify_rates.checks._by_runs.theorem_clauses import unmet_clause
+    from verify_rates.proofs_check._checker.steps.assumption_clauses import Assumed
 
 MEASURES = ("distance", "function_gap", "grad_norm")  # that a rate bounds
 TAKES = ("last", "mean", MEAN_OF_ROUNDS, "best")
@@ -46,8 +48,11 @@ SAME_DIGITS = 12  # of a letter that is read from the step size, so that a step 
 POWERS_OF_TWO = [2**power for power in range(31)]  # a claim is timed up to about a billion rounds
 
 
+@dataclass(frozen=True, repr=False)
 class ProvedClaim(Claim):
     """One of our own theorems, whose certificate the checker has accepted."""
+
+    clauses: tuple[Assumed, ...] = ()
 
 
 def name_bound(claim: Claim) -> str:
@@ -63,7 +68,8 @@ def read_claim(given: object) -> Claim | None:
         return catalogue[found(given, catalogue, "claim")]
     theorem = read_theorem(given)
     claim = claim_of_theorem(theorem, theorem.method)
-    return ProvedClaim(**{one.name: getattr(claim, one.name) for one in fields(claim) if one.init})
+    stated = {one.name: getattr(claim, one.name) for one in fields(claim) if one.init}
+    return ProvedClaim(**stated, clauses=theorem.said.clauses)
 
 
 def require_comparable(claim: Claim, setup: Setup) -> None:
@@ -135,6 +141,8 @@ def _bound_by_steps(claim: Claim, setup: Setup) -> Callable[[int], float]:
         if isinstance(setup.compressor, TwoWay):
             raise UsageError(ONLY_ONE)
         letters = constants_of(claim, setup.problem, setup.compressor, setup.topology) | _letters_of_start(setup)
+        if isinstance(claim, ProvedClaim) and (unmet := unmet_clause(claim.clauses, setup)):
+            raise NotApplicable(unmet)
     except (NotApplicable, Unsupported, UsageError) as why:
         raise Unmet(str(why).rstrip(".")) from None
     letters |= dict.fromkeys(claim.unknown_constants, 1.0)

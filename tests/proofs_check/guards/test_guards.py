@@ -129,12 +129,9 @@ def test_no_assumed_constant_may_be_negative(name):
     assert str(refusal_of(partial(damaged_rates.PROBLEMS.check, changes))) == ASSUMPTIONS[name].refusal
 
 
-@pytest.mark.parametrize(
-    ("table", "clause"),
-    [(damaged_rates.DIRECTED_GRAPHS, "a run begins with x_0 or 0"), (damaged_rates.ADAM, "mean of squares from 0")],
-)
-def test_a_lemma_that_needs_the_usual_start_and_has_no_guard_for_it_says_so(table, clause):
-    assert clause in table.check(damaged_rates.ANY_START).sentence
+@pytest.mark.parametrize("table", [damaged_rates.DIRECTED_GRAPHS, damaged_rates.ADAM])
+def test_a_lemma_that_needs_the_usual_start_and_has_no_guard_for_it_says_so(table):
+    assert "a run begins with x_0 or 0" in table.check(damaged_rates.ANY_START).sentence
 
 
 @pytest.mark.slow

@@ -64,7 +64,7 @@ def _kind(operator: Operator, names: Sequence[str]) -> str:
     if operator.draws:
         kind = f"given the past, it has the mean {_vector(near_of(operator), names)}"
     elif operator.repeats:
-        kind = "it is a function of the arguments" + " of all workers" * operator.pools
+        kind = f"it is a function of the arguments of {'all workers' if operator.pools else 'its own worker'}"
     else:
         kind = "it may depend on all that was drawn before it"
     return kind + "; <a, b> is the mean of the workers' inner products"
