@@ -10,10 +10,11 @@ import abc
 import dataclasses
 import math
 import numbers
+import os
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from fractions import Fraction
-from functools import cached_property
+from functools import cached_property, partial
 from types import ModuleType, NoneType
 from typing import Any, ClassVar
 
@@ -54,6 +55,7 @@ _EMPTY = Data(
     params=np.empty(0),
 )
 _SIZES = ("n", "d", "m", "batch", "hidden", "vocabulary", "width", "rows", "columns", "rank", "components", "dim")
+_FOLLOWING = ("noise", "shards", "lam")  # if left out or a formula, these options depend on the others
 _COPIES = 2  # while it is made
 
 
@@ -118,6 +120,7 @@ class Problem(abc.ABC):
     def __post_init__(self) -> None:
         if vars(self).get("shards") == "iid":  # records and digests keep one name for this split
             vars(self)["shards"] = "homogeneous"
+        self._as_given = {name: vars(self)[name] for name in _FOLLOWING if name in vars(self)}
         self._read()
         self.n = number("n", self.n, 1, whole=True)
         self._check_noise()
@@ -338,13 +341,29 @@ class Family(Problem):
         """The name and all options; Unsupported where one is not of a kind that JSON carries (large
         arrays given as data).
         """
-        options = {f.name: getattr(self, f.name) for f in dataclasses.fields(self) if f.init}
+        options = self._options()
         for name, value in options.items():
             if not isinstance(value, (str, int, float, dict, list, NoneType)):
                 raise Unsupported(
                     f"record of '{self.name}': its {name} is too large to be written down; give the path of a file"
                 )
         return {"name": self.name, **options}
+
+    def _options(self) -> dict[str, object]:
+        return {one.name: getattr(self, one.name) for one in dataclasses.fields(self) if one.init}
+
+    def _given_options(self) -> dict[str, object]:
+        """The options, with those still open that would follow another batch or number of workers."""
+        return self._options() | vars(self).get("_as_given", {})
+
+    def _recipe(self) -> tuple[object, ...] | None:
+        """How a pickle makes it again from built-in data.  A user's file may change, so its content travels."""
+        options = self._options()
+        is_built_in = isinstance(options.get("data"), str) and options.get("sha256") == ""  # a file has its checksum
+        if not is_built_in or os.path.exists(str(options["data"])):
+            return None
+        kept = ("constants", "start", "_accumulates", "_as_given")
+        return partial(type(self), **options), (), {name: vars(self)[name] for name in kept if name in vars(self)}
 
     @abc.abstractmethod
     def _data(self) -> dict[str, np.ndarray]:

@@ -52,6 +52,7 @@ class Sum:
         for key in sorted(options.keys() - set(OPTIONS)):
             raise nearest(key, OPTIONS, "option of a sum")
         written, self.options = terms_of(given), options
+        self._written = written
         self.name, self.first = " + ".join(map(str, written)), written[0].name
         names = [w.name for w in written]
         self.objective = list(

@@ -4,16 +4,21 @@ from __future__ import annotations
 
 import html
 import importlib
+import logging
+import math
+import pickle
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack, cast
+from typing import TYPE_CHECKING, Any, SupportsIndex, Unpack, cast
 
 import numpy as np
 
 from verify_rates._support import views
 from verify_rates._support.plain_data import Plain
 from verify_rates.errors import found
+from verify_rates.solvers._copies import Packed, Recipe, packed
 from verify_rates.solvers._method_snapshot import Kept
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import Method
@@ -23,6 +28,7 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
+MAX_SETUP_BYTES = 10**6  # in a pickle of runs without an experiment; a user's data may be far larger than the runs
 FAR = 10  # a measure must exceed its start by this factor before the run is called diverged
 
 
@@ -73,7 +79,7 @@ class Setup:
 
 
 @dataclass(frozen=True, repr=False)
-class History(Plain):
+class History(Plain, Packed):
     """Measures of one method along its steps, for several seeds.
 
     Attributes
@@ -94,7 +100,7 @@ class History(Plain):
     settings : what was run: method, hyper, problem, compressor, topology, seeds, engine, dtype, versions, seconds,
         whether the code came from the cache, and ``track``: which of mean, best and average saw every step; the others
         saw the recorded steps alone.
-    setup : what ``vr.simulate`` has run.  It is neither stored nor pickled.
+    setup : what ``vr.simulate`` has run.  A pickle has it if the runs are of an experiment, or if it is below 1 MB.
     apart : (seeds,) whether the differences of the workers' models grow by a factor in every step.
     """
 
@@ -112,8 +118,23 @@ class History(Plain):
     setup: Setup | None = field(default=None, compare=False)
     apart: np.ndarray | None = None
 
-    def __getstate__(self) -> dict[str, object]:
-        return vars(self) | {"setup": None}  # it may hold large data, and functions that cannot be pickled
+    def __reduce_ex__(self, protocol: SupportsIndex) -> Recipe:
+        """The setup is a pickle of its own, so that the numbers can be written and read without the user's code."""
+        experiment = self.setup.experiment if self.setup else None
+        state = vars(self) | {"setup": None} | ({"_target": experiment.target} if experiment else {})
+        if self.setup:
+            with suppress(pickle.PicklingError):
+                state["setup"] = packed(self.setup, max_bytes=math.inf if experiment else MAX_SETUP_BYTES)
+        return object.__new__, (type(self),), state
+
+    def __setstate__(self, state: dict[str, object]) -> None:
+        setup = state.get("setup")
+        if isinstance(setup, bytes):
+            try:
+                setup = pickle.loads(setup)
+            except Exception:  # it names a module that is gone; pickle raises errors of any type
+                setup = None
+        vars(self).update(state, setup=setup)
 
     @property
     def growing(self) -> np.ndarray:
@@ -154,6 +175,11 @@ class History(Plain):
 
         By default the target and the network are those of the experiment.
         """
+        if self.setup is None:
+            target = vars(self).get("_target") if target is None else target
+            logging.getLogger("verify_rates").warning(
+                "warning: these runs lack their method and problem, so only recorded steps count, and no seconds."
+            )
         return cast(dict, views._derived("_experiment", "_TIMES", self, target, network))
 
     def assumptions(self, points: int = 8, seconds: float = 0) -> views._Table:

@@ -74,9 +74,9 @@ def test_the_winner_can_be_compared_again_but_not_stored():
     again = vr.compare([result.studies[0].experiment, best], **QUICK)
     assert best.method.name == "local_sgd" and str(again) == str(result)
     assert "settings of local_sgd anew: gamma" in str(vr.compare(best.replace(lr=0.1), **QUICK))
-    for copy in Comparison.from_dict(result.to_dict()), pickle.loads(pickle.dumps(result)):
-        with pytest.raises(Unsupported, match="lacks its problem"):
-            vr.simulate(copy.experiment)
+    assert pickle.loads(pickle.dumps(result)).experiment == best
+    with pytest.raises(Unsupported, match="lacks its problem"):
+        vr.simulate(Comparison.from_dict(result.to_dict()).experiment)
 
 
 @pytest.mark.parametrize(

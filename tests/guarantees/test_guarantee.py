@@ -1,8 +1,8 @@
 """A run under its guarantee: the bound is true for the run, and there is none where an assumption fails."""
 
 import json
-import pickle
 import re
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -255,7 +255,7 @@ def test_a_history_is_stored_without_its_objects():
     history = run(steps=2)
     assert "setup" not in json.loads(history.to_json())
     with pytest.raises(vr.UsageError, match="in this process"):
-        vr.guarantee(pickle.loads(pickle.dumps(history)))
+        vr.guarantee(replace(history, setup=None))
 
 
 @pytest.mark.slow

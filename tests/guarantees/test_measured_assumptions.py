@@ -1,7 +1,7 @@
 """The constants that are measured along a run are right where the truth is known."""
 
 import json
-import pickle
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -71,6 +71,6 @@ def test_a_divergent_run_is_measured_while_it_is_finite():
     assert "diverged" in str(found)
 
 
-def test_a_stored_history_is_refused():
+def test_a_history_without_its_objects_is_refused():
     with pytest.raises(vr.UsageError, match="in this process"):
-        pickle.loads(pickle.dumps(vr.simulate("gd", PROBLEM, {"gamma": 0.1}, steps=1))).assumptions()
+        replace(vr.simulate("gd", PROBLEM, {"gamma": 0.1}, steps=1), setup=None).assumptions()

@@ -14,6 +14,7 @@ from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain
 from verify_rates._support.screen import wrapped
+from verify_rates.solvers._copies import Packed
 from verify_rates.solvers._sums import as_text
 from verify_rates.theory._notation.units import with_prefix
 
@@ -79,7 +80,7 @@ def assumed(assumptions: Sequence[str]) -> Iterator[str]:
         yield wrapped(assumption, margin if index else ASSUMES, f"{margin}  ")
 
 
-class Told(Plain):
+class Told(Plain, Packed):
     """A dataclass that is shown as its text and a table of facts."""
 
     def to_dict(self: Any) -> dict[str, Any]:

@@ -254,6 +254,8 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
                 read_delta(given, given.get("d"))
         if "latency" in parameters and "network" not in parameters:
             given = _with_network(given)
+        if isinstance(given.get("compressor"), type):  # as vr.compressor returns it
+            given["compressor"] = get_compressor(given["compressor"])
         _read_learning_rate(given)
         as_typed = given
         given = {name: float(value) if isinstance(value, Default) else value for name, value in given.items()}

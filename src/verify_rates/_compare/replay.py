@@ -19,9 +19,15 @@ from verify_rates.solvers._user_errors import is_own
 from verify_rates.theory._timeline.encoding import without_time
 
 
+class _PendingExperiment(Pending[Experiment | None]):
+    def _recipe(self) -> tuple[object, ...]:
+        """It costs no runs, so a copy of the whole comparison keeps it."""
+        return type(self), (self.compute, self.unknown)
+
+
 def with_experiments(study: Study, entrant: Entrant, axis: Axis) -> Study:
     points = [
-        replace(point, _experiment=Pending(partial(_make_experiment, entrant, link, point), None))
+        replace(point, _experiment=_PendingExperiment(partial(_make_experiment, entrant, link, point), None))
         for point, link in zip(study.points, axis.links, strict=True)
     ]
     return replace(study, points=points)

@@ -5,8 +5,10 @@ from __future__ import annotations
 import copy
 import dataclasses
 import re
+import zlib
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass, field
+from contextlib import suppress
+from dataclasses import KW_ONLY, InitVar, dataclass, field
 from functools import cached_property
 from typing import TypeVar, cast
 
@@ -20,12 +22,13 @@ from verify_rates._arguments.spellings import (
     split_method,
     unpack_method,
 )
+from verify_rates._arguments.values import on_a_problem, read_hyper
+from verify_rates._experiment import parts
 from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, whole
-from verify_rates.problems import get_problem
 from verify_rates.problems._gradient_accumulation import accumulated, batches_of_full_pass, is_noisy, with_full_passes
-from verify_rates.problems.base import Family
+from verify_rates.solvers._copies import Packed
 from verify_rates.solvers._engine.preparation import Delays, Measures
 from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers.method import Method, get_method
@@ -33,10 +36,12 @@ from verify_rates.solvers.oracle import Oracle
 
 with later():
     from verify_rates._pricing import run_seconds
+    from verify_rates.solvers._unused_arguments import unused_parts
 
 FULL_PASS = "full"
 ARRIVALS = ("lasting", "first")
 LEARNING_RATES = ("gamma", "lr")
+MAX_PRINTED = 200  # values of one list
 Value = TypeVar("Value")
 
 
@@ -61,7 +66,7 @@ class Frozen(Mapping[str, Value]):
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class Experiment(views._Experiment):
+class Experiment(views._Experiment, Packed):
     """A method on a problem and a network, as one record that cannot change.
 
     ``simulate``, ``guarantee``, ``rate``, ``timeline``, ``traffic`` and ``compare`` take it in place of a method.  The
@@ -73,7 +78,8 @@ class Experiment(views._Experiment):
     problem : a problem, or a text such as "logistic(data=a9a, lam=L/10000, batch=8)".
     hyper : further hyper-parameters, such as ``{"lr": "1/L"}``.  ``guarantee`` chooses a missing learning rate.
     compressor, topology, sampled, delays, x0 : as for :func:`verify_rates.simulate`.
-    workers : their number, if the problem is a text.
+    workers : their number, for a built-in problem.
+    data : the samples of a problem that is given as a text.  Without a problem, it is logistic regression on them.
     accumulate : the batches in each gradient, which multiply its time.  "full" is one pass over all samples.
     steps, seeds : ``guarantee`` chooses missing steps.  There is one seed, or 8 if it chooses a setting of random runs.
     seed, every, until, engine, dtype : as for :func:`verify_rates.simulate`.
@@ -86,7 +92,8 @@ class Experiment(views._Experiment):
 
     Returns
     -------
-    The record, with these arguments as its attributes.  ``replace`` makes a copy with other values.
+    The record, with these arguments as its attributes; the data are in its ``problem``.  ``replace`` makes a copy with
+    other values.  Experiments with the same values are equal, and one with built-in parts prints as its own call.
 
     Examples
     --------
@@ -98,12 +105,13 @@ class Experiment(views._Experiment):
     """
 
     method: str | Method
-    problem: str | Oracle
+    problem: str | Oracle | None = None
     hyper: Mapping[str, object] = field(default_factory=dict)
     _: KW_ONLY
     compressor: object = None
     topology: object = None
     workers: int | None = None
+    data: InitVar[object] = None
     sampled: int | None = None
     delays: Delays = None
     accumulate: int | str = 1
@@ -121,8 +129,10 @@ class Experiment(views._Experiment):
     arrival: str = "lasting"
     # The names whose values the tool has chosen.  It may choose them again, but never those of the user.
     _chosen: frozenset[str] = field(default=frozenset(), init=False)
+    # The hyper-parameters with their formulas, such as "1/L", if ``hyper`` shows the numbers that these gave.
+    _formulas: Mapping[str, object] | None = field(default=None, init=False)
 
-    def __post_init__(self) -> None:
+    def __post_init__(self, data: object) -> None:
         read = vars(self)
         if not isinstance(self.hyper, Mapping | None):
             raise UsageError(f"hyper is a dict such as {{'lr': 0.1}}, not a {type(self.hyper).__name__}.")
@@ -134,11 +144,13 @@ class Experiment(views._Experiment):
             raise nearest(name, method.hyper._fields, f"hyper-parameter of {method.name}")
         read["hyper"] = Frozen({name: value for name, value in hyper.items() if value is not None})
 
-        read["problem"] = _with_workers(self.problem, self.workers)
-        read |= {"workers": self._problem.n, "network": read_network(self.network), "target": read_target(self.target)}
-        if isinstance(self.compressor, type):  # as vr.compressor returns it
-            read["compressor"] = getattr(self.compressor, "name", self.compressor)
-        read_delta(read, self._problem.d)
+        read["problem"] = problem = parts.read_problem(self.problem, self.workers, data)
+        read |= {"workers": problem.n, "network": read_network(self.network, problem)}
+        read["target"] = read_target(self.target)
+        read_delta(read, problem.d)
+        read |= {name: _own_copy(read[name]) for name in ("topology", "delays", "seeds")}
+        read["compressor"] = parts.hold_compressor(self.compressor, problem.d)
+        read["topology"] = parts.hold_topology(self.topology, problem.n)
         read["arrival"] = found(self.arrival, ARRIVALS, "arrival")
         read["steps"] = None if self.steps is None else whole(self.steps, "steps", 1)
         read |= {name: tuple(read[name]) for name in ("seeds", "measure") if isinstance(read[name], list)}
@@ -152,46 +164,104 @@ class Experiment(views._Experiment):
             raise UsageError("accumulate needs noisy gradients; give the problem a batch, or leave accumulate out.")
 
     def replace(self, **changes: object) -> Experiment:
-        """Return a copy with other values: of its attributes, hyper-parameters, network, or ``delta``.
+        """Return a copy with other values: of its attributes, hyper-parameters, network, ``delta`` or ``batch``.
 
-        ``lr=None`` leaves the learning rate open again, and with it a number of steps that the tool has chosen.
+        A formula such as ``lr="1/L"`` follows the changes, and so do the defaults.  ``lr=None`` leaves the learning
+        rate open again, and with it all that was chosen for it.  Another method keeps those of your values that it has,
+        and the compressor and the topology if it uses them.
         """
-        attributes = [one.name for one in dataclasses.fields(self) if one.init]
         named = changes.keys() - set(self._method.hyper._fields)  # a hyper-parameter may be called `every`
-        own: dict = {name: changes.pop(name) for name in attributes if name in named}
-        if "method" in own and "hyper" not in own:  # only the user's values carry over, unless the text has new ones
-            name, typed = split_method(own["method"]) if has_values(own["method"]) else (own["method"], {})
-            dropped = self._chosen.union(with_gamma(name, typed))
-            own["hyper"] = {name: value for name, value in self.hyper.items() if name not in dropped}
-        if "problem" in own and (not isinstance(own["problem"], str) or re.search(r"\bn ?=", own["problem"])):
-            own.setdefault("workers", None)
-        other = dataclasses.replace(self, **own)
+        own: dict = {name: changes.pop(name) for name in ATTRIBUTES if name in named}
+        other = dataclasses.replace(self, **self._following(own) | own)
 
         method = other._method
         changes = with_gamma(method, changes)
         hyper = {name: changes.pop(name) for name in list(changes) if name in method.hyper._fields}
         inner: dict = {"hyper": {**other.hyper, **hyper}}
         if link := {name: changes.pop(name) for name in list(changes) if name in run_seconds.NETWORK_OPTIONS}:
-            inner["network"] = {**(other.network or {}), **link}
+            inner["network"] = {**(other.network or {}), **run_seconds.as_given(link)}
         if "delta" in changes:
             inner["compressor"] = sparsifier_at(changes.pop("delta"), other.compressor, method, other._problem.d)
+        if "batch" in changes:
+            inner["problem"] = parts.with_option(other._problem, "batch", changes.pop("batch"))
         for name in changes:
-            known = [*method.hyper._fields, *attributes, "delta", "latency", "bandwidth", "compute", "size"]
+            known = [*method.hyper._fields, *ATTRIBUTES, "delta", "batch", "latency", "bandwidth", "compute", "size"]
             raise nearest(name, known, "setting of this experiment")
+        other = dataclasses.replace(other, **inner)
+        if "method" in own:
+            other = other._without_unused({"compressor", "topology"} - {*own, *inner})
 
-        chosen = self._chosen - {*own, *hyper, *(self.hyper if "hyper" in own else ())}
-        other = dataclasses.replace(other, **inner)._with_choices(chosen)
-        return other._without_chosen_length() if other._open_rate else other
+        replaced = {*own, *hyper, *(self.hyper if own.keys() & {"hyper", "method"} else ())}
+        other = other._with_choices(self._chosen - replaced - (set() if other.measure else {"measure"}))
+        if other._open_rate or other.steps is None:
+            return other._without_chosen_length() if other._open_rate else other._without_single_seed()
+        if self._formulas is not None:
+            with suppress(UsageError):  # a run names the letter that has no value now
+                return other._showing(in_numbers(other, dict(other.hyper)))
+        return other
+
+    def _following(self, changes: Mapping[str, object]) -> dict[str, object]:
+        """Return the attributes that follow from these changes, unless they are changed too."""
+        values: dict[str, object] = {"hyper": self._given_hyper}
+        if "method" in changes:  # only the user's values carry over, unless the text has new ones
+            given = cast(str, changes["method"])
+            name, typed = split_method(given) if has_values(given) else (given, {})
+            kept = set(get_method(name).hyper._fields) - self._chosen.union(with_gamma(name, typed))
+            users = {key: value for key, value in self._given_hyper.items() if key not in self._chosen}
+            values["hyper"] = {key: value for key, value in with_gamma(name, users).items() if key in kept}
+        if "problem" in changes:
+            if not isinstance(problem := changes["problem"], str) or re.search(r"\bn ?=", problem):
+                values["workers"] = None
+            if "measure" in self._chosen:
+                values["measure"] = None
+        return values
+
+    def _without_unused(self, names: set[str]) -> Experiment:
+        """Drop the compressor or the topology among these names, if the step has no operation for it."""
+        given = {"graph" if name == "topology" else name: name for name in names if getattr(self, name) is not None}
+        dropped: dict = {given[part]: None for part in unused_parts(given, self._method)}
+        return dataclasses.replace(self, **dropped)
+
+    def as_chosen(self, *names: str) -> Experiment:
+        """Return a copy in which these values count as the tool's, as they do in a result's experiment.
+
+        They are chosen again for another method, a claim or an open learning rate, while your own values stay.
+        """
+        known = [*self._method.hyper._fields, *ATTRIBUTES]
+        return self._with_choices({found(name, known, "setting of this experiment") for name in names})
 
     def _with_choices(self, names: frozenset[str] | set[str]) -> Experiment:
         """Note that the tool has chosen the values of these names."""
+        return self._with(_chosen=self._chosen | names)
+
+    def _with(self, **attributes: object) -> Experiment:
+        """Return a copy with values that need no reading."""
         other = copy.copy(self)
-        vars(other)["_chosen"] = self._chosen | names
+        vars(other).update(attributes)
         return other
 
+    def _showing(self, values: Mapping[str, object]) -> Experiment:
+        """Show these numbers in ``hyper``.  A schedule stays a formula, which serves any number of steps."""
+        given = self._given_hyper
+        shown = {name: given[name] if is_schedule(value) else value for name, value in values.items()}
+        return self._with(hyper=Frozen(shown), _formulas=given)
+
     def _without_chosen_length(self) -> Experiment:
+        """Leave the chosen steps open again, and beside an open learning rate all chosen hyper-parameters."""
         opened: dict = dict.fromkeys(self._chosen & {"steps", "every", "until"})
-        return dataclasses.replace(self, **opened)._with_choices(self._chosen - set(opened))
+        of_method = self._chosen & self.hyper.keys() if self._open_rate else set()
+        hyper = {name: value for name, value in self._given_hyper.items() if name not in of_method}
+        other = dataclasses.replace(self, hyper=hyper, **opened)
+        return other._with_choices(self._chosen - {*opened, *of_method})._without_single_seed()
+
+    def _without_single_seed(self) -> Experiment:
+        """One seed is the default only while no setting is left to choose."""
+        is_default = "seeds" in self._chosen and self.seeds == 1
+        return self._with(seeds=None, _chosen=self._chosen - {"seeds"}) if is_default else self
+
+    @property
+    def _given_hyper(self) -> Mapping[str, object]:
+        return self.hyper if self._formulas is None else self._formulas
 
     @property
     def _method(self) -> Method:
@@ -223,35 +293,81 @@ class Experiment(views._Experiment):
             return with_full_passes(self._problem)
         return accumulated(self._problem, self._batches)
 
+    def _settings(self) -> dict[str, object]:
+        """Return all but the method and the problem, as the arguments of a call, with lists for arrays."""
+        values = {name: getattr(self, name) for name in ATTRIBUTES if name not in ("method", "problem")}
+        values["hyper"] = self._given_hyper
+        values["network"] = self.network and run_seconds.without_defaults(self.network)
+        return {name: _as_lists(value) for name, value in values.items()}
+
+    def __eq__(self, other: object) -> bool:
+        if not isinstance(other, Experiment):
+            return NotImplemented
+        return (
+            (self.method, self._chosen) == (other.method, other._chosen)
+            and parts.comparable(self._settings()) == parts.comparable(other._settings())
+            and parts.is_same_problem(self._problem, other._problem)
+        )
+
+    def __hash__(self) -> int:
+        return hash((self._method.name, self.workers, self.steps, self.target))
+
     def __repr__(self) -> str:
-        shown = {"hyper": {name: _shortened(value) for name, value in self.hyper.items()}}
-        for one in dataclasses.fields(self):
-            value = getattr(self, one.name)
-            if one.init and one.kw_only and repr(value) != repr(one.default):
-                shown[one.name] = value
-        values = ", ".join(f"{name}={_shortened(value)!r}" for name, value in shown.items())
-        return f"<Experiment {self._method.name} on {self._problem.name}: {values}>"
+        settings = self._settings()
+        arguments = [repr(str(self._method.name)), parts.write_problem(self._problem)]
+        if hyper := settings.pop("hyper"):
+            arguments.append(repr(hyper))
+        for name, value in settings.items():
+            if repr(value) != repr(getattr(Experiment, name)):
+                arguments.append(f"{name}={value!r}")
+        chosen = f".as_chosen({', '.join(map(repr, sorted(self._chosen)))})" if self._chosen else ""
+        return f"Experiment({', '.join(arguments)}){chosen}"
 
 
-def _shortened(value: object) -> object:
-    return f"{len(value)} values" if isinstance(value, list | np.ndarray) else value
+ATTRIBUTES = tuple(one.name for one in dataclasses.fields(Experiment) if one.init)
 
 
-def _with_workers(problem: str | Oracle, workers: int | None) -> Oracle:
-    """Make the problem.  One of ours that exists already is made again for another number of workers."""
-    if workers is None or workers == getattr(problem, "n", None):
-        # To check an object would compute its constants, which a plain run may not need.
-        return problem if hasattr(problem, "grads") and not isinstance(problem, str) else get_problem(problem)
-    if isinstance(problem, Family):
-        return get_problem(**problem.describe() | {"n": workers})
-    return get_problem(problem, n=workers)
+def in_numbers(experiment: Experiment, hyper: dict[str, object]) -> dict[str, object]:
+    """Return these hyper-parameters as numbers and schedules."""
+    given = {"method": experiment.method, "compressor": parts.as_run(experiment.compressor), "steps": experiment.steps}
+    given |= {"problem": experiment._problem_as_run, "hyper": hyper}
+    return read_hyper(given, on_a_problem(given))
 
 
-def read_network(network: object) -> Frozen[object] | None:
+def is_schedule(value: object) -> bool:
+    return callable(value) or isinstance(value, list | tuple | range) or bool(getattr(value, "ndim", 0))
+
+
+def _own_copy(value: object) -> object:
+    return copy.deepcopy(value) if isinstance(value, list | np.ndarray) else value
+
+
+class _List(list[object]):
+    """The values of an array or a schedule.  Too many of them print as their count and a checksum."""
+
+    def __repr__(self) -> str:
+        text = super().__repr__()
+        return text if len(self) <= MAX_PRINTED else f"<{len(self)} values {zlib.crc32(text.encode()):08x}>"
+
+
+def _as_lists(value: object) -> object:
+    if isinstance(value, Mapping):
+        return {name: _as_lists(inner) for name, inner in value.items()}
+    if isinstance(value, np.ndarray | np.generic):
+        return _as_lists(value.tolist())
+    if isinstance(value, list) or type(value) is tuple:
+        return _List(map(_as_lists, value))
+    if isinstance(value, np.dtype) or (isinstance(value, type) and issubclass(value, np.generic)):
+        return np.dtype(value).name
+    return value
+
+
+def read_network(network: object, problem: Oracle) -> Frozen[object] | None:
     if network is None:
         return None
     if not isinstance(network, Mapping):
         raise UsageError(f"network is a dict of latency, bandwidth, compute and size, not a {type(network).__name__}.")
     for name in sorted(network.keys() - run_seconds.NETWORK_OPTIONS):
         raise nearest(name, run_seconds.NETWORK_OPTIONS, "option of a network")
-    return Frozen({name: value for name, value in network.items() if value is not None})
+    given = {name: _own_copy(value) for name, value in network.items() if value is not None}
+    return Frozen(run_seconds.with_renewed_defaults(given, problem))

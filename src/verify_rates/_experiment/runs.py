@@ -6,8 +6,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from verify_rates import _runs
-from verify_rates._arguments.values import on_a_problem, read_hyper, reads
-from verify_rates._experiment.record import Experiment
+from verify_rates._arguments.values import on_a_problem, reads
+from verify_rates._experiment.parts import as_run
+from verify_rates._experiment.record import Experiment, in_numbers
 from verify_rates._pricing.workload import default_size
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing
@@ -33,11 +34,11 @@ def run(experiment: Experiment, **options: object) -> History:
     history = _simulate(
         experiment.method,
         experiment._problem_as_run,
-        dict(experiment.hyper),
+        dict(experiment._given_hyper),
         steps=experiment.steps,
         seeds=1 if experiment.seeds is None else experiment.seeds,
         measures=experiment.measure,
-        **{name: getattr(experiment, name) for name in OF_THE_ENGINE},
+        **{name: as_run(getattr(experiment, name)) for name in OF_THE_ENGINE},
         **options,
     )
     setup = replace(history.setup, batches=experiment._batches, experiment=_completed(experiment, history))
@@ -54,26 +55,20 @@ def first_step(experiment: Experiment) -> History:
     return run(replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None))
 
 
-def in_numbers(experiment: Experiment, hyper: dict[str, object]) -> dict[str, object]:
-    given = {name: getattr(experiment, name) for name in ("method", "compressor", "steps")}
-    given |= {"problem": experiment._problem_as_run, "hyper": hyper}
-    return read_hyper(given, on_a_problem(given))
-
-
 def _completed(experiment: Experiment, history: History) -> Experiment:
     """Fill in all that the runs have taken by default."""
     network = experiment.network
     values = experiment._method.hypers(**history.settings["hyper"])._asdict()
-    # A schedule stays a formula, which serves any number of steps.
-    values |= {name: given for name, given in experiment.hyper.items() if isinstance(values[name], list)}
-    defaults = (values.keys() - experiment.hyper.keys()) | (set() if experiment.measure else {"measure"})
-    return replace(
+    defaults = {name: value for name, value in values.items() if name not in experiment.hyper}
+    omitted = {name for name in ("seeds", "measure") if getattr(experiment, name) is None}
+    complete = replace(
         experiment,
-        hyper=values,
+        hyper={**experiment._given_hyper, **defaults},
         seeds=1 if experiment.seeds is None else experiment.seeds,
         measure=experiment.measure or next(iter(history.values), None),
         network=None if network is None else with_defaults(network, experiment._problem),
-    )._with_choices(experiment._chosen | defaults)
+    )
+    return complete._showing(values)._with_choices(experiment._chosen | {*defaults, *omitted})
 
 
 def setup_of(history: object) -> Setup:
@@ -86,7 +81,8 @@ def experiment_of(history: History) -> Experiment:
     """Return the experiment of these runs, also if ``simulate`` was given its parts."""
     setup = setup_of(history)
     if isinstance(setup.experiment, Experiment):
-        return setup.experiment
+        method = setup.as_it_ran().method  # a global that the step reads may have changed since
+        return setup.experiment if method is setup.method else setup.experiment._with(method=method)
     options: dict = {name: value for name, value in (setup.options | setup.records).items() if name != "jobs"}
     links: dict = {"compressor": setup.compressor, "topology": setup.topology}
     return _completed(Experiment(setup.as_it_ran().method, setup.problem, **links, **options), history)

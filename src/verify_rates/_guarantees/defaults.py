@@ -18,10 +18,11 @@ PROBE_STEPS, ROUNDING = 6, 1e-9
 
 
 def remark_on_defaults(asked: Experiment, setup: Setup) -> list[str]:
-    """``asked`` has only the values that the user has given."""
+    """``asked`` tells which values the user has given."""
+    given = asked.hyper.keys() - asked._chosen
     method, off = setup.method, {"H": 1}
     usual = {name: value for name, value in (USUAL | dict(method.usual)).items() if not isinstance(value, str)}
-    idle = [name for name in usual if name not in asked.hyper and setup.hyper.get(name) == off.get(name, 0)]
+    idle = [name for name in usual if name not in given and setup.hyper.get(name) == off.get(name, 0)]
     if "H" in method.hyper._fields and "tau" in idle:  # with local steps, a delay is an option and no usual value
         idle.remove("tau")
     if not idle or not method.program.ours:

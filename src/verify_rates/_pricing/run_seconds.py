@@ -51,10 +51,31 @@ AS_RUN = Choice({})  # nothing is left to tune
 NETWORK_OPTIONS = ARGUMENTS - {"n", "compressor", "topology", "sampled"} | {"trace", "gaps", "relative_bandwidth"}
 
 
+class _Default(str):
+    """A value of a network that the user has not given.  It yields to a trace, and follows a new problem."""
+
+    __slots__ = ()
+
+
+def without_defaults(network: Mapping[str, object]) -> dict[str, object]:
+    return {name: value for name, value in network.items() if not isinstance(value, _Default)}
+
+
 def with_defaults(network: Mapping[str, object], problem: Oracle) -> dict[str, object]:
     """Complete a network as ``compare`` does.  A trace brings its own link."""
     link = {} if "trace" in network else {"latency": LATENCY, "bandwidth": BANDWIDTH}
-    return {**link, "compute": DEFAULT_COMPUTE, "size": default_size(problem), **network}
+    defaults = {**link, "compute": DEFAULT_COMPUTE, "size": default_size(problem)}
+    return {**{name: _Default(value) for name, value in defaults.items()}, **without_defaults(network)}
+
+
+def with_renewed_defaults(network: Mapping[str, object], problem: Oracle) -> Mapping[str, object]:
+    """Complete a network again, if that was done before it changed."""
+    return network if len(without_defaults(network)) == len(network) else with_defaults(network, problem)
+
+
+def as_given(network: Mapping[str, object]) -> dict[str, object]:
+    """Return the network with its defaults as plain texts, which count as the user's."""
+    return {name: str(value) if isinstance(value, _Default) else value for name, value in network.items()}
 
 
 class RunClock:
@@ -64,6 +85,7 @@ class RunClock:
     """
 
     def __init__(self, setup: Setup, network: Mapping[str, object]) -> None:
+        network = as_given(with_renewed_defaults(network, setup.problem))
         self._setup = setup
         self._method = setup.as_it_ran().method
         self._hyper = {name: SOME_STEP if name == "gamma" else value for name, value in setup.hyper.items()}
@@ -298,6 +320,7 @@ def link_in_words(networks: Sequence[object]) -> str:
     """Name the latency, the bandwidth and the compute time as far as these networks share them, for a figure."""
     if not all(isinstance(network, Mapping) for network in networks):
         return ""
+    networks = [without_defaults(one) for one in cast(list[dict], networks)]
     parts = []
     for name, default in (
         ("latency", LATENCY),

@@ -41,6 +41,10 @@ class _Later:
     def __call__(self, *args: object, **kwargs: object) -> object:
         return self._real()(*args, **kwargs)
 
+    def __reduce__(self) -> tuple[object, ...]:
+        """A function that is pickled with its globals must not take the whole importing file along."""
+        return _Later, ({}, self._module, self._name)
+
     def __instancecheck__(self, thing: object) -> bool:
         return isinstance(thing, self._real())
 

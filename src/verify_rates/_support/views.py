@@ -108,6 +108,7 @@ class _Experiment:
     """The base of ``vr.Experiment``, by which the layers below it know one."""
 
     network: Mapping[str, object] | None
+    target: float | str
     replace: Callable[..., _Experiment]
 
 

@@ -12,13 +12,12 @@ import types
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple, TypeVar, cast
 
-import cloudpickle
-
 from verify_rates._arguments import userfile
 from verify_rates._support.garbage import collected_rarely, skip_last_collection
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.threads import one_thread
 from verify_rates.checks._same_code import Code, Identity, difference_from, identity_of, stale_file
+from verify_rates.solvers._copies import Packer
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import REGISTRY, Method, _meant_by, get_method, home
 
@@ -93,7 +92,7 @@ class _Found:
         self.probes: dict[int, tuple[Problem, np.ndarray]] = {}
 
 
-class _Packer(cloudpickle.Pickler):
+class _Packer(Packer):
     def __init__(self, file: io.BytesIO, found: _Found) -> None:
         super().__init__(file)
         self.found = found

@@ -164,7 +164,7 @@ class _ProvedContraction(_CheckedWhenRead):
     """The view of a rate."""
 
     def __reduce__(self) -> tuple[type[Contraction], tuple[object, ...]]:
-        """A proof holds its method, which cannot be pickled.  So a copy has the check instead of the rate."""
+        """If the user's method cannot be pickled, a copy has the check instead of the rate."""
         return Contraction, tuple(None if one.name == "rate" else getattr(self, one.name) for one in fields(self))
 
 

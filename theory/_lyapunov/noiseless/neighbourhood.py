@@ -78,7 +78,7 @@ class Neighbourhood(LyapunovAnswer):
     checked: bool = False
 
     def __getstate__(self) -> dict[str, object]:
-        """A proof holds its method, which cannot be pickled.  So a copy has no rate."""
+        """If the user's method cannot be pickled, a copy has no rate."""
         return vars(self) | {"rate": None}
 
     @property
