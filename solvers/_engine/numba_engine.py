@@ -29,6 +29,7 @@ from numba.core.typing import Signature
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.arrays import Run
+from verify_rates.solvers._engine.batched_measures import Backlog, beats_kernels, summarise
 from verify_rates.solvers._engine.compiler import machine
 from verify_rates.solvers._engine.compiler.assembler import Code, assemble
 from verify_rates.solvers._engine.compiler.instructions import Block, Translator
@@ -62,7 +63,7 @@ from verify_rates.solvers._tracing.graph import Graph
 from verify_rates.solvers._tracing.measure import graphs_of
 from verify_rates.solvers._tracing.tracer import Untraceable
 from verify_rates.solvers._worker_weights import weights_of
-from verify_rates.solvers.measures import function_gap
+from verify_rates.solvers.measures import distance, function_gap
 from verify_rates.solvers.oracle import Data
 
 # Where the members that change during a trial lie among the words of its world.
@@ -379,6 +380,28 @@ def _finished(job: Job, rings: dict[str, int]) -> Trial:
     return job.run.out
 
 
+@np.errstate(all="ignore")
+def _finished_with_backlog(job: Job, rings: dict[str, int]) -> Trial:
+    """Pause at each record to take its model.  The true measures replace the stand-ins that the driver has recorded."""
+    run, plan = job.run, job.run.plan
+    backlog = Backlog(plan, run.world)
+    x = plan.split(run.out.final)["x"]
+    job.words[AT_CONCLUDES] = 0
+    for record in range(int(np.searchsorted(plan.records, run.t)), len(plan.records)):
+        job.words[AT_END] = plan.records[record]
+        _driven(job)
+        if run.out.diverged or cast(np.ndarray, job.members["control"])[0]:
+            break
+        backlog.add(run.world.consensus(x), run.out.values[record])
+    job.words[AT_CONCLUDES] = 1
+    trial = _finished(job, rings)
+    if not trial.diverged:
+        backlog.add(run.world.consensus(plan.split(run.total)["x"]), trial.at_average)
+    backlog.flush()
+    summarise(trial)
+    return trial
+
+
 def run_trials(
     plan: Plan, seeds: list[Seed], jobs: int | None = None, progress: Progress = None
 ) -> tuple[list[Trial], dict[str, object]]:
@@ -398,7 +421,9 @@ def take_over(
     if progress:
         progress(0.0)
     kernel = plan.problem.compiled()  # it may refuse, and then the machine need not be loaded
-    functions = _functions(plan)
+    has_backlog = beats_kernels(plan)
+    # The distance reads no data, so it is a cheap stand-in.
+    functions = _functions(replace(plan, measures=dict.fromkeys(plan.measures, distance)) if has_backlog else plan)
     interrupted = np.zeros(1, np.int64)
     interrupt = partial(interrupted.fill, 1)
     shared = _shared_members(plan, functions, *kernel) | functions.members | {"control": interrupted}
@@ -412,7 +437,7 @@ def take_over(
     def finish(run: Run) -> Trial:
         job = _job(run, shared, functions)  # only the trials that are running hold spare memory
         words[run] = job.words
-        return _finished(job, functions.rings)
+        return (_finished_with_backlog if has_backlog else _finished)(job, functions.rings)
 
     def share(run: Run) -> float:
         steps_done = int(words[run][AT_STEP]) if run in words else run.t

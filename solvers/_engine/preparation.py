@@ -158,7 +158,9 @@ def objects(problem: object, compressor: object, topology: object) -> tuple[Orac
 # --- memory ---
 
 
-def _require_room_for_state(method: Method, h: NamedTuple, problem: Oracle, steps: int, every: int | None) -> None:
+def _require_room_for_state(
+    method: Method, h: NamedTuple, problem: Oracle, steps: int, every: int | range | None
+) -> None:
     tau = _delay(h)
     entries = sum(math.prod(kind.shape(problem.n, problem.d, tau)) for kind in method.kinds.values())
     job = f"the state of {method.name} with n = {problem.n} and d = {problem.d}"
@@ -169,7 +171,7 @@ def _require_room_for_state(method: Method, h: NamedTuple, problem: Oracle, step
         table_bytes = _BYTES_A_LISTED_NUMBER * len(h) * steps
         require_memory(table_bytes, f"a schedule of {steps} steps", "take fewer steps, or a number")
     if every is not None:
-        records = steps // whole(every, "every", 1)
+        records = len(every) if isinstance(every, range) else steps // whole(every, "every", 1)
         require_memory(_BYTES_A_LISTED_NUMBER * records, f"a run with {records} records", "record less often")
 
 
@@ -335,7 +337,9 @@ def _tracks(track: Iterable[str]) -> frozenset[str]:
     return names
 
 
-def _records(steps: int, every: int | None, most: int = MAX_RECORDS) -> np.ndarray:
+def _records(steps: int, every: int | range | None, most: int = MAX_RECORDS) -> np.ndarray:
+    if isinstance(every, range):  # a repeated run may need only some stretch
+        return np.unique(np.clip([0, *every, steps], 0, steps)).astype(np.int64)
     distance = math.ceil(steps / (most - 1)) if every is None else whole(every, "every", 1)
     return np.append(np.arange(0, steps, distance), steps).astype(np.int64)
 

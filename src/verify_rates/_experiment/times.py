@@ -62,11 +62,14 @@ def _lasting_arrival(history: History, setup: Setup, measure: str, error: float)
     last = int(history.steps[-1])
     period = steps_per_round(setup) if steps_per_round(setup) <= last else 1
 
-    def densely(steps: int) -> History:
-        return repeated(setup, steps=steps, measure=measure, every=period * math.ceil(steps / period / EXACT_ROUNDS))
+    def densely(steps: int, above: int = 0) -> History:
+        """No record is needed before a step at which the mean is still ``above`` the error."""
+        every = period * math.ceil(steps / period / EXACT_ROUNDS)
+        return repeated(setup, steps=steps, measure=measure, every=range(above, steps, every))
 
     if last - last % period not in history.steps:
-        history = densely(last - last % period)
+        is_above = (history.steps % period == 0) & ~(history.values[measure].mean(axis=0) <= error)
+        history = densely(last - last % period, above=int(history.steps[is_above].max(initial=0)))
     while True:
         ends = history.steps % period == 0
         steps = history.steps[ends]
@@ -77,7 +80,7 @@ def _lasting_arrival(history: History, setup: Setup, measure: str, error: float)
         allowed = period if reached <= EXACT_ROUNDS * period else COARSE * reached
         if not record or reached - steps[record - 1] <= allowed:
             return reached
-        history = densely(reached)
+        history = densely(reached, above=int(steps[record - 1]))
 
 
 def log_warnings(clock: RunClock | None, steps: float) -> None:

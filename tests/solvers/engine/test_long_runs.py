@@ -23,7 +23,7 @@ from verify_rates.theory._notation import schedules
 
 NOISY = "quadratic(n=3, d=5, sigma2=0.1)"
 LONG = partial(
-    simulate, "ef_sgd", NOISY, {"gamma": 0.01}, steps=40_000, seeds=2, every=100, compressor="randk:2", engine="auto"
+    simulate, "ef_sgd", NOISY, {"gamma": 0.01}, steps=50_000, seeds=2, every=100, compressor="randk:2", engine="auto"
 )
 
 
@@ -68,7 +68,7 @@ def test_a_slow_compiler_is_announced_and_changes_no_bit(monkeypatch):
     monkeypatch.setattr(numba_engine, "_functions", lambda *given: heard.wait(60) and compile_it(*given))
     fresh = LONG(jobs=1)
     assert difference(kept, fresh) == 0
-    assert "of 40000 steps are done, function_gap went from" in lines[0]
+    assert "of 50000 steps are done, function_gap went from" in lines[0]
 
 
 def test_the_arrays_go_on_if_nothing_compiles(early, monkeypatch):

@@ -1,0 +1,92 @@
+"""A linear model at many points at once: the losses of recorded models, and the minibatch gradients of all seeds.
+
+A product of the data with one vector waits for the memory.  So each block of rows serves all points while it lies in
+the processor's cache.  Values and exact gradients agree with the problem's own up to rounding.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+import numpy as np
+
+if TYPE_CHECKING:
+    from scipy.sparse import csc_array, csr_array
+
+ROWS_AT_ONCE = 512  # their margins at 64 points stay in the cache
+ENTRIES_A_COLUMN = 4  # of a block at least, since it also takes a pass over all columns
+SMALL_LOSS = 0.02  # below this mean, rounding 1 + exp(.) would cost digits
+
+OfMargins = Callable[[np.ndarray, np.ndarray], np.ndarray]  # of the margins z = a'x and the targets y
+
+
+@dataclass(frozen=True, eq=False)
+class RowBlocks:
+    """The samples with their targets and their weights in f.  Points are the rows of an array (k, d)."""
+
+    A: np.ndarray | csr_array
+    y: np.ndarray
+    weights: np.ndarray
+
+    @cached_property
+    def _blocks(self) -> list[tuple[np.ndarray | csc_array, np.ndarray, np.ndarray]]:
+        height = max(ROWS_AT_ONCE, ENTRIES_A_COLUMN * math.prod(self.A.shape) // max(self.A.size, 1))
+        blocks = []
+        for first in range(0, len(self.y), height):
+            rows = slice(first, first + height)
+            # Column by column, a product reads the points in their order.
+            A = self.A[rows] if isinstance(self.A, np.ndarray) else self.A[rows].tocsc()
+            blocks.append((A, self.y[rows, None], self.weights[rows]))
+        return blocks
+
+    def mean_losses(self, points: np.ndarray, losses: OfMargins, *, is_logistic: bool) -> np.ndarray:
+        """Return the weighted sum of the losses at each point."""
+        columns = np.ascontiguousarray(points.T)
+        sums = np.full((len(points), len(self._blocks)), math.nan)
+        for block, (A, y, weights) in enumerate(self._blocks):
+            z = A @ columns
+            if is_logistic and len(y) <= ROWS_AT_ONCE and (weights == weights[0]).all():
+                sums[:, block] = weights[0] * _logistic_sums(z, y)
+            if (missing := np.isnan(sums[:, block])).any():
+                sums[missing, block] = weights @ losses(z if missing.all() else z[:, missing], y)
+        return sums.sum(axis=1)
+
+    def mean_gradients(self, points: np.ndarray, slopes: OfMargins) -> np.ndarray:
+        """Return the gradient of that sum at each point."""
+        columns = np.ascontiguousarray(points.T)
+        total = np.zeros_like(columns)
+        for A, y, weights in self._blocks:
+            total += A.T @ (weights[:, None] * slopes(A @ columns, y))
+        return total.T
+
+
+@np.errstate(over="ignore")
+def _logistic_sums(z: np.ndarray, y: np.ndarray) -> np.ndarray:
+    """Return ``sum log(1 + exp(-y z))`` of each column, as the logarithm of a product; NaN where that is inaccurate."""
+    factors = -y * z
+    np.exp(factors, out=factors)
+    factors += 1
+    sums = np.log(factors.prod(axis=0))
+    return np.where((sums > SMALL_LOSS * len(y)) & (sums < math.inf), sums, math.nan)
+
+
+def sparse_batch_terms(
+    A: csr_array, y: np.ndarray, rows: np.ndarray, points: np.ndarray, slopes: OfMargins
+) -> tuple[np.ndarray, np.ndarray]:
+    """Return the terms of the gradients of k batches, (k, batch), with their places in a flat array (k, d).
+
+    If there are fewer than k points, the batches take them in turn.
+    """
+    drawn, batch = rows.ravel(), rows.shape[1]
+    # SciPy's A[drawn] takes longer than all the rest.
+    lengths = A.indptr[drawn + 1] - A.indptr[drawn]
+    sample = np.repeat(np.arange(len(drawn)), lengths)
+    entries = np.arange(len(sample)) + np.repeat(A.indptr[drawn + 1] - np.cumsum(lengths), lengths)
+    values, places = A.data[entries], A.indices[entries] + A.shape[1] * (sample // batch)
+
+    margins = np.bincount(sample, values * points.take(places, mode="wrap"), len(drawn))
+    return values * (slopes(margins, y[drawn]) / batch)[sample], places

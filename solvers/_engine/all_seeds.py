@@ -1,0 +1,213 @@
+"""The array engine on a linear model: all seeds go from record to record together.
+
+On short vectors, NumPy's time goes to its calls and not to the arithmetic.  So in ``SeedsWorld`` the vectors of several
+seeds lie end to end: a shared one has the shape (seeds d,).  Sums, means and delays act on each coordinate alone, and
+need no change.  Only gradients, compressors and gossip cut the vectors apart.  Each seed gets the draws and the bits of
+its own plain run.  A step with other operations, such as a coin, keeps one plain world for each seed.
+"""
+
+from __future__ import annotations
+
+from dataclasses import KW_ONLY, dataclass, field
+from typing import cast
+
+import numpy as np
+
+from verify_rates.solvers._engine.arrays import ArrayWorld, Run, Tick
+from verify_rates.solvers._engine.batched_measures import LARGE_DATA, Backlog, LinearModel, linear_model, summarise
+from verify_rates.solvers._engine.curves import Stop
+from verify_rates.solvers._engine.plan import Generators, Plan, Seed, Trial
+from verify_rates.solvers._engine.queues import Windows
+from verify_rates.solvers._tracing.graph import FUNCTIONS, NUMBER, Graph
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers._worker_weights import has_weights
+from verify_rates.solvers.words import Kind
+
+ENTRYWISE = {"mean", "total", "spread", "gathered", "seldom", "delay", "sqrt", "times", "divide", "outside"}
+JOINABLE = {*ENTRYWISE, *FUNCTIONS, "field", "const", "test", "pin", "grad", "compress", "gossip"}
+DRAWS_AT_ONCE = 2**14
+JOINED_ENTRIES = 2**17  # of the largest array of a step; a larger one would leave the processor's cache
+MOST_ENTRIES = 2**24  # of the states of all seeds
+MANY_MODELS = 2000  # from so many on, one pass pays on small data too
+
+
+@dataclass
+class SeedsWorld(ArrayWorld):
+    """``gens`` has the generators of all seeds for the first worker, then those for the second, and so on."""
+
+    _: KW_ONLY
+    servers: Generators  # the shared generator of each seed
+    only_means: bool  # see ``Layout``
+    batches: list[np.ndarray] = field(default_factory=list)  # that were drawn ahead; the next one is the last
+
+    def grad(self, x: np.ndarray) -> np.ndarray:
+        problem = cast(LinearModel, self.problem)
+        if not self.batches:
+            self._draw_batches(problem)
+        points = x.reshape(-1, len(self.servers), self.problem.d)
+        gradients = problem._sparse_mean_for_seeds if self.only_means else problem._sampled_for_seeds
+        return gradients(points, self.batches.pop()).reshape(-1, x.shape[-1])
+
+    def _draw_batches(self, problem: LinearModel) -> None:
+        shares_generators = self.compressor is not None and getattr(self.compressor, "random", True)
+        steps = 1 if shares_generators else max(1, DRAWS_AT_ONCE // (len(self.gens) * problem.batch))
+        draws = np.array([gen.random((steps, problem.batch)) for gen in self.gens])
+        by_step = draws.swapaxes(0, 1).reshape(steps, self.problem.n, len(self.servers), -1)
+        self.batches = list(problem._rows_of(by_step)[::-1])
+
+    def mean(self, v: np.ndarray) -> np.ndarray:
+        return v[0] if self.only_means else np.add.reduce(self._weighted(v)) / len(v)
+
+    def spread(self, v: np.ndarray) -> np.ndarray:
+        return np.broadcast_to(v, (self.problem.n, len(v)))
+
+    def gossip(self, v: np.ndarray) -> np.ndarray:
+        # BLAS would round one wide product differently.
+        by_seed = v.reshape(len(v), len(self.servers), -1).swapaxes(0, 1)
+        return (self.mixing() @ by_seed).swapaxes(0, 1).reshape(v.shape)
+
+    def compress(self, v: np.ndarray) -> np.ndarray:
+        assert self.compressor is not None
+        rows = v.reshape(-1, self.problem.d)
+        if v.ndim == 1:
+            return self.compressor(rows, self.servers).reshape(v.shape)
+        self.sent += cast(float, self.compressor.bits(self.problem.d))
+        return self.compressor(rows, self.gens).reshape(v.shape)
+
+
+@dataclass(frozen=True)
+class Layout:
+    """How the seeds of a job share their work.
+
+    Attributes
+    ----------
+    joined : the seeds of one ``SeedsWorld``; 0 if each needs its plain world.
+    only_means : the data are wide and sparse, and the step reads only the mean gradient at a shared point.  That mean
+        is then made directly, which rounds differently and saves a pass over d entries for each worker.
+    """
+
+    joined: int = 0
+    only_means: bool = False
+
+
+def layout_of(plan: Plan, seeds: int) -> Layout | None:
+    """Return None if the seeds must run one after the other."""
+    problem = linear_model(plan)
+    if problem is None or plan.keep_states or plan.method.shapes or seeds * plan.size > MOST_ENTRIES:
+        return None
+    try:
+        graphs = plan.method.program.every(plan.hyper(0), plan.moving)
+    except Exception:  # the user's code may fail in any way on a path that no run takes
+        return None
+    operations = {node.op for graph in graphs for node in graph.nodes if node.type is not NUMBER or node.op == "chance"}
+    if not (problem._draws_rows and operations <= JOINABLE and _are_alike(plan)):
+        return Layout()
+    only_means = problem._stays_sparse and not has_weights(plan.problem) and all(map(_reads_only_means, graphs))
+    vectors = 1 if only_means else plan.n * (1 if problem._stays_sparse else problem.batch)
+    return Layout(min(seeds, max(1, JOINED_ENTRIES // (vectors * plan.d))), only_means)
+
+
+def _are_alike(plan: Plan) -> bool:
+    """Whether the seeds differ only in their batches and in the draws of a compressor that treats each row alone."""
+    if plan.compressor and (is_own(plan.compressor) or plan.compressor.bits(plan.d) is None):
+        return False
+    has_options = plan.downlink or plan.sampled or plan.ages or isinstance(plan.delays, str)
+    has_one_graph = len(getattr(plan.topology, "members", ())) <= 1
+    # NumPy adds up a single column in another order.
+    return has_one_graph and plan.d > 1 and not (has_options or plan.method.program.adapter)
+
+
+def _reads_only_means(graph: Graph) -> bool:
+    """Whether the only per-worker values are gradients, and only ``mean`` reads them."""
+    local = {k for k, node in enumerate(graph.nodes) if node.type in (Kind.PER_WORKER, Kind.PER_WORKER_QUEUE)}
+    readers = {node.op for node in graph.nodes if not local.isdisjoint(node.args)}
+    return all(graph.nodes[k].op == "grad" for k in local) and readers <= {"mean"} and local.isdisjoint(graph.results)
+
+
+class _Group:
+    """Trials that share a world and a state.  ``total`` sums the models of the records that they have left behind."""
+
+    def __init__(self, runs: list[Run], layout: Layout, backlog: Backlog) -> None:
+        self.runs = runs
+        self.backlog = backlog
+        self.plan = plan = runs[0].plan
+        self.world = runs[0].world
+        if layout.joined:
+            gens = [run.world.gens[i] for i in range(plan.n) for run in runs]
+            servers = [run.world.shared for run in runs]
+            self.world = SeedsWorld(**vars(self.world) | {"gens": gens}, servers=servers, only_means=layout.only_means)
+        queues = sum(kind.is_queue for kind in plan.method.kinds.values())
+        if 0 < queues == len(plan.passing):
+            self.world.windows = Windows(queues, np)
+        self.state = plan.method.state(*(np.tile(start, len(runs)) for start in plan.split(plan.start()).values()))
+        self.total = np.zeros_like(self.state.x)
+
+    def _by_seed(self, v: np.ndarray) -> np.ndarray:
+        """View a joined value as (rows, seeds, d)."""
+        return v.reshape(-1, len(self.runs), self.plan.d)
+
+    def advance(self, record: int, tick: Tick) -> None:
+        """Take the steps up to the next record, and make it."""
+        if all(run.out.diverged for run in self.runs):
+            return
+        if record:
+            self.total += self.state.x
+        for t in range(self.world.t, self.plan.records[record]):
+            self.state = self.world.step(self.plan.method, self.state, self.plan.hyper(t))
+            self.world.t = t + 1
+            if tick:
+                tick(t + 1)
+        self._record(record)
+
+    def _record(self, record: int) -> None:
+        is_finite = np.all([np.isfinite(self._by_seed(v)).all(axis=(0, 2)) for v in self.state], axis=0)
+        differences = np.zeros(len(self.runs))
+        for name in self.plan.models:
+            copies = self._by_seed(getattr(self.state, name))
+            differences += np.sum((copies - copies[0]) ** 2, axis=(0, 2))
+        (models,) = self._by_seed(self.world.consensus(self.state.x))
+        for k, run in enumerate(self.runs):
+            if run.out.diverged:
+                continue
+            if is_finite[k]:
+                run.out.bits[record] = self.world.sent
+                run.out.differences[record] = differences[k]
+                self.backlog.add(models[k], run.out.values[record])
+            else:
+                run.out.bits[record:] = self.world.sent
+                run.out = run.out._replace(final=self._state_of(k), diverged=True)
+
+    def _state_of(self, seed: int) -> np.ndarray:
+        return np.concatenate([self._by_seed(v)[:, seed].ravel() for v in self.state])
+
+    def end(self, records: int) -> None:
+        (averages,) = self._by_seed(self.world.consensus(self.total / (records - 1)))
+        for k, run in enumerate(self.runs):
+            run.out = run.out.first_records(records)
+            if not run.out.diverged:
+                run.out.final[:] = self._state_of(k)
+                self.backlog.add(averages[k], run.out.at_average)
+
+
+@np.errstate(all="ignore")
+def run_together(plan: Plan, seeds: list[Seed], layout: Layout, tick: Tick) -> list[Trial]:
+    """Return one trial for each seed."""
+    runs = [Run(plan, seed) for seed in seeds]
+    is_large = cast(LinearModel, plan.problem).A.size >= LARGE_DATA
+    backlog = Backlog(plan, runs[0].world, batched=is_large or len(seeds) * len(plan.records) >= MANY_MODELS)
+    size = max(1, layout.joined)
+    groups = [_Group(runs[first : first + size], layout, backlog) for first in range(0, len(runs), size)]
+
+    made = 0
+    for pause in [plan.steps] if plan.until is None else Stop(plan).pauses(runs):
+        while made < len(plan.records) and plan.records[made] <= pause:
+            for group in groups:
+                group.advance(made, tick if group is groups[-1] else None)
+            made += 1
+        backlog.flush()
+    for group in groups:
+        group.end(made)
+    backlog.flush()
+    for run in runs:
+        summarise(run.out)
+    return [run.out for run in runs]

@@ -1,0 +1,110 @@
+"""Measure many recorded models in one pass over the data.  Both engines do so for linear models.
+
+With minibatches, one exact error costs as much as hundreds of steps.  So a ``Backlog`` collects the mean models of the
+records, and writes their errors into the trials later.  No step reads an error, so the states keep their bits.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Sequence
+from types import SimpleNamespace
+from typing import Protocol, cast
+
+import numpy as np
+
+from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld, measure
+from verify_rates.solvers._engine.plan import Measure, Plan, Trial
+from verify_rates.solvers._losses import loss
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers.measures import distance, function_gap, grad_norm
+
+MEASURES = (function_gap, loss, grad_norm, distance)  # they read only the mean model
+POINTS_AT_ONCE = 64
+FEWEST_POINTS = 6  # that gain from one pass
+ENTRIES_AT_ONCE = 2**20  # of these points together
+LARGE_DATA = 2**17  # entries; smaller data lie in the processor's cache anyway
+
+
+class LinearModel(Protocol):
+    """What ``problems/families/glm.py`` offers for many points at once."""
+
+    A: np.ndarray
+    batch: int
+    _draws_rows: bool
+    _stays_sparse: bool
+    _as_bits: bool
+
+    def _values_at(self, points: np.ndarray) -> np.ndarray: ...
+
+    def _mean_grads_at(self, points: np.ndarray) -> np.ndarray: ...
+
+    def _rows_of(self, draws: np.ndarray) -> np.ndarray: ...
+
+    def _sampled_for_seeds(self, x: np.ndarray, rows: np.ndarray) -> np.ndarray: ...
+
+    def _sparse_mean_for_seeds(self, x: np.ndarray, rows: np.ndarray) -> np.ndarray: ...
+
+
+def linear_model(plan: Plan) -> LinearModel | None:
+    """Return the problem if the job's measures can wait."""
+    is_linear = hasattr(type(plan.problem), "_values_at") and not is_own(plan.problem)
+    are_plain = plan.measures and all(function in MEASURES for function in plan.measures.values())
+    return cast(LinearModel, plan.problem) if is_linear and are_plain and not (plan.track or plan.running) else None
+
+
+def beats_kernels(plan: Plan) -> bool:
+    """Whether compiled code should leave its measures to a backlog.  ``until`` needs them too often for that."""
+    problem = linear_model(plan)
+    if problem is None or plan.until is not None or list(plan.measures.values()) == [distance]:
+        return False
+    points = min(len(plan.records), ENTRIES_AT_ONCE // plan.d)
+    return points >= POINTS_AT_ONCE // 4 and problem.A.size >= LARGE_DATA and not problem._as_bits
+
+
+class Backlog:
+    """Models that wait to be measured.  Unless ``batched``, each gets the bits that a plain run gives it."""
+
+    def __init__(self, plan: Plan, world: ArrayWorld, *, batched: bool = True) -> None:
+        self.plan = plan
+        self.world = world
+        self.batched = batched
+        self.models: list[np.ndarray] = []
+        self.places: list[np.ndarray] = []
+
+    def add(self, model: np.ndarray, place: np.ndarray) -> None:
+        """Have the measures of this model written into ``place``, at the next ``flush`` or sooner."""
+        self.models.append(model.copy())
+        self.places.append(place)
+        if len(self.models) >= min(POINTS_AT_ONCE, ENTRIES_AT_ONCE // self.plan.d):
+            self.flush()
+
+    @np.errstate(all="ignore")
+    def flush(self) -> None:
+        values: Sequence[Sequence[float]]
+        if self.batched and len(self.models) >= FEWEST_POINTS:
+            points = np.array(self.models)
+            values = np.transpose([self._at(points, function) for function in self.plan.measures.values()]).tolist()
+        else:
+            states = [cast(ArrayState, SimpleNamespace(x=model)) for model in self.models]
+            values = [measure(self.plan, state, self.world, self.plan.hyper(0)) for state in states]
+        for place, row in zip(self.places, values, strict=True):
+            place[:] = row
+        self.models, self.places = [], []
+
+    def _at(self, points: np.ndarray, function: Measure) -> np.ndarray:
+        problem = cast(LinearModel, self.plan.problem)
+        if function is distance:
+            return np.sum((points - self.world.optimum()) ** 2, axis=1)
+        if function is grad_norm:
+            return np.sum(problem._mean_grads_at(points) ** 2, axis=1)
+        return problem._values_at(points) - (0.0 if function is loss else self.plan.problem.constants.f_star[0])
+
+
+@np.errstate(all="ignore")
+def summarise(trial: Trial) -> None:
+    """Fill in the sums, means and minima of a finished trial whose records have all been measured."""
+    trial.sums[0] = 0
+    np.cumsum(trial.values[:-1], axis=0, out=trial.sums[1:])
+    trial.means[:] = math.nan if trial.diverged else trial.sums[-1] / (len(trial.values) - 1)
+    trial.best[:] = np.fmin.reduce(trial.values, initial=math.inf)

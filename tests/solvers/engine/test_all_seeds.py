@@ -1,0 +1,109 @@
+"""Seeds that share their steps and their passes over the data give the numbers of plain runs."""
+
+from functools import cache
+
+import numpy as np
+import pytest
+from scipy import sparse
+from test_engines import hyper_of
+
+from verify_rates.problems import get_problem
+from verify_rates.problems.families import glm
+from verify_rates.solvers._engine import all_seeds, batched_measures, engine_choice
+from verify_rates.solvers._engine.run import make_plan, simulate
+from verify_rates.solvers.method import get_method
+
+MEASURES = ["function_gap", "grad_norm", "distance", "loss"]
+ROUNDING = 1e-11  # relative; a gap is a difference, and loses some digits
+
+
+@cache
+def problem(family="logistic", **options):
+    generator = np.random.default_rng(0)
+    A = sparse.random_array((1101, 12), density=0.2, rng=generator, format="csr")
+    return get_problem(family, data=(A, generator.integers(2, size=1101)), **{"n": 3, "batch": 2, "lam": 0.1} | options)
+
+
+@pytest.fixture
+def both_ways(monkeypatch):
+    monkeypatch.setattr(all_seeds, "LARGE_DATA", 0)
+    monkeypatch.setattr(batched_measures, "LARGE_DATA", 0)
+
+    def run(name, task, hyper=None, engine="numpy", **options):
+        hyper = hyper_of(get_method(name)) | (hyper or {})
+        options = {"steps": 25, "seeds": 3, "every": 7, "measures": MEASURES} | options
+        monkeypatch.setattr(engine_choice, "_TINY_JOB_SECONDS", np.inf)
+        plain = simulate(name, task, hyper, engine="numpy", **options)
+        monkeypatch.setattr(engine_choice, "_TINY_JOB_SECONDS", 0)
+        return simulate(name, task, hyper, engine=engine, **options), plain
+
+    return run
+
+
+def assert_same(fast, plain, rtol_of_states=0.0):
+    for name in ("steps", "bits", "diverged", "apart"):
+        np.testing.assert_array_equal(getattr(fast, name), getattr(plain, name))
+    for name in plain.final:
+        np.testing.assert_allclose(fast.final[name], plain.final[name], rtol=rtol_of_states)
+    for part in ("values", "means", "best", "at_average"):
+        for name, values in getattr(plain, part).items():
+            np.testing.assert_allclose(getattr(fast, part)[name], values, rtol=ROUNDING, atol=1e-15)
+
+
+@pytest.mark.parametrize(
+    ("name", "hyper", "options", "is_joined"),
+    [
+        ("gd", {"gamma": lambda t: 1 / (t + 2)}, {}, True),
+        ("gd", {"gamma": 0.5}, {"steps": 999, "until": 0.2, "x0": np.ones(12)}, True),
+        ("delayed_sgd", {"tau": 0}, {}, True),
+        ("delayed_sgd", {"tau": 16}, {}, True),
+        ("delayed_sgd", {"tau": 3}, {"delays": "any"}, False),
+        ("dd_ef_sgd", {}, {"compressor": "topk:3"}, True),
+        ("ef_sgd", {}, {"compressor": "randk:3"}, True),
+        ("ef_sgd", {}, {"compressor": "hard_threshold:0.01"}, False),
+        ("scaffold", {}, {}, True),
+        ("scaffnew", {}, {}, False),
+        ("gossip_sgd", {}, {"topology": "star"}, True),
+    ],
+)
+def test_states_keep_their_bits(both_ways, name, hyper, options, is_joined):
+    plan = make_plan(name, problem(), hyper_of(get_method(name)) | hyper, measures=MEASURES, **{"steps": 9} | options)
+    assert bool(all_seeds.layout_of(plan, 3).joined) == is_joined
+    assert_same(*both_ways(name, problem(), hyper, **options))
+
+
+@pytest.mark.parametrize("family", ["logistic", "ridge", "svm", "sigmoid", "nonconvex_logistic"])
+def test_every_loss_with_unequal_workers(both_ways, family):
+    assert_same(*both_ways("local_sgd", problem(family, weights="3|1|1"), measures=["loss", "grad_norm"]))
+
+
+def test_each_seed_overflows_by_itself(both_ways):
+    fast, plain = both_ways("gd", problem("ridge"), {"gamma": 1e3}, steps=144, every=1, seeds=4, measures="distance")
+    assert len(set(np.isnan(plain.values["distance"]).sum(axis=1))) > 1
+    assert_same(fast, plain)
+
+
+@pytest.mark.parametrize(("name", "rtol"), [("local_sgd", 0), ("ef_sgd", 0), ("delayed_sgd", ROUNDING)])
+def test_data_that_stay_sparse(both_ways, monkeypatch, name, rtol):
+    monkeypatch.setattr(glm, "DENSE_ROWS", 0)
+    task = problem(seed=1)
+    assert task._stays_sparse
+    assert_same(*both_ways(name, task, compressor="topk:3"), rtol_of_states=rtol)
+
+
+def test_tiny_and_huge_losses_keep_their_digits():
+    separable = get_problem("logistic", data=([[1.0], [-1.0]] * 40, [1, 0] * 40), n=2, lam=0)
+    points = np.array([[-1e4], [-20.0], [0.0], [3.0], [15.0], [200.0]])
+    np.testing.assert_allclose(separable._values_at(points), np.logaddexp(0, -points[:, 0]), rtol=1e-14)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("engine", ["numba", "auto"])
+@pytest.mark.parametrize(("name", "hyper"), [("scaffold", {}), ("delayed_sgd", {"tau": 16})])
+def test_compiled_code_leaves_its_measures_to_one_pass(both_ways, monkeypatch, engine, name, hyper):
+    monkeypatch.setattr(engine_choice, "SHORT_RUN_SECONDS", 0)
+    monkeypatch.setattr(engine_choice, "HEAD_START_SECONDS", 0.003)
+    monkeypatch.setattr(glm.DataProblem, "compiled_value", None)
+    fast, plain = both_ways(name, problem(), hyper, engine, steps=141, every=2)
+    assert fast.settings["engine"] == "numba"
+    assert_same(fast, plain, rtol_of_states=1e-9)
