@@ -163,7 +163,7 @@ def _start(claim: Claim, setup: Setup) -> float:
 def _multiple(claim: Claim, setup: Setup, values: Values) -> Values:
     """If the claim's step size is a multiple of a free letter, as c/L is, the value of that letter in this run."""
     free = symbols_in(claim.lets.get("gamma", "0")) - values.keys() - claim.lets.keys() - {"t"}
-    if len(free) != 1 or "gamma" not in setup.hyper:
+    if len(free) != 1 or "gamma" not in setup.hyper or isinstance(setup.hyper["gamma"], list):
         return {}
     (name,) = free
     at_one = define(replace(claim, when=()), {**values, name: 1})["gamma"]

@@ -50,11 +50,15 @@ class Verdict(enum.StrEnum):
 
 
 class Finding(NamedTuple):
-    """A verdict with its reason.  ``has_crossed`` if the runs were above the bound, and fresh seeds had to decide."""
+    """A verdict with its reason.  ``has_crossed`` if the runs were above the bound, and fresh seeds had to decide.
+
+    The ``witness`` is another problem on which a claim fails, as a witness file holds it.
+    """
 
     verdict: Verdict
     sentence: str
     has_crossed: bool = False
+    witness: dict[str, object] | None = None
 
     @property
     def headline(self) -> str:

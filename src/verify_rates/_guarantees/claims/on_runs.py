@@ -7,18 +7,18 @@ from dataclasses import replace
 import numpy as np
 
 from verify_rates._experiment.runs import setup_of
-from verify_rates._guarantees.assumptions import Unmet
-from verify_rates._guarantees.bounded_errors import (
-    errors_of,
-    from_first_round,
-    skips_start,
-    stride_of_mean,
-)
+from verify_rates._guarantees.assumptions import Unmet, class_of
+from verify_rates._guarantees.bounded_errors import errors_of, from_first_round, skips_start, stride_of_mean
 from verify_rates._guarantees.claim_bounds import claimed_bounds, name_bound
 from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.verdict import BoundOnRuns, Finding, Verdict, decisive
 from verify_rates._support.lazy_imports import later
 from verify_rates.checks._base.mean_of_rounds import stride_of
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory._lyapunov.answers import Status
+from verify_rates.theory._lyapunov.proof.rate_program import Take
+from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory.claims import Claim
 
 with later():
@@ -29,23 +29,16 @@ def with_claim(answer: Guarantee, claim: Claim) -> Guarantee:
     """Add the claim's bound.  Our own bound can then fail the runs, but only the claim's can pass them."""
     setup, own = setup_of(answer.history), answer._finding
     failures = [own] if own.verdict is Verdict.CONTRADICTED else []
-    try:
-        if answer.rate is None and claim.take == "last":
-            history, steps, runs = errors_of(answer.history, str(claim.measure))
-            errors_of_runs: dict = {
-                "history": history,
-                "steps": steps,
-                "runs": runs,
-                "bound": np.full(len(steps), np.inf),
-            }
-            answer = replace(answer, measure=str(claim.measure), **errors_of_runs)
-        elif answer.rate is None:
+    if answer.rate is None:
+        try:
+            answer = _with_claimed_errors(answer, claim)
+        except (Unmet, Unsupported, UsageError):
             return replace(answer, notes=(*answer.notes, f"so the claim {claim.id} is not tested"))
-        elif skips_start(answer.rate) or stride_of_mean(answer.rate) != stride_of(
-            claim.take, setup.method, setup.hyper
-        ):
+    like = answer.rate or answer._like
+    try:
+        if like and (skips_start(like) or stride_of_mean(like) != stride_of(claim.take, setup.method, setup.hyper)):
             raise Unmet("it averages other steps than the rate of these runs")
-        _, tested, errors = from_first_round(answer.history, answer.measure, answer.rate)
+        _, tested, errors = from_first_round(answer.history, answer.measure, like)
         steps = np.union1d(tested, answer.steps)
         bounds = claimed_bounds(claim, setup, steps)
     except Unmet as why:
@@ -69,7 +62,19 @@ def with_claim(answer: Guarantee, claim: Claim) -> Guarantee:
         finding = Finding(Verdict.INCONCLUSIVE, f"The claim is drawn, but not tested: {caveats[0]}.")
     else:
         texts, bound = (name_bound(claim), "that claim"), bounds[np.isin(steps, tested)]
-        finding = BoundOnRuns(answer.history, answer.measure, answer.rate, tested, bound, *texts).judge(errors)
+        finding = BoundOnRuns(answer.history, answer.measure, like, tested, bound, *texts).judge(errors)
     answer = replace(answer, claim=name, claimed=bounds[np.isin(steps, answer.steps)])
-    answer = replace(answer, _tested_claim=None if caveats else claim)
+    answer = replace(answer, _tested_claim=None if caveats or finding.verdict is Verdict.CONTRADICTED else claim)
     return replace(answer, notes=(*answer.notes, *caveats), _finding=decisive([finding, *failures]))
+
+
+def _with_claimed_errors(unbounded: Guarantee, claim: Claim) -> Guarantee:
+    """Give runs without a rate the quantity that the claim bounds.  Unmet if they lie in no known class of problems."""
+    setup, measure, mean = setup_of(unbounded.history), str(claim.measure), None
+    class_of(setup, noise_may_grow=True)
+    if claim.take != "last":  # this rate proves nothing, and only says which states count
+        stride = stride_of(claim.take, setup.method, setup.hyper)
+        mean = Rate(Status.NO_BOUND, unbounded.why, {"take": Take.MEAN, Key.STEPS_PER_ROUND: stride}, {}, factor=1.0)
+    history, steps, runs = errors_of(unbounded.history, measure, mean)
+    answer = replace(unbounded, history=history, steps=steps, runs=runs, bound=np.full(len(steps), np.inf))
+    return replace(answer, measure=measure, running_mean=mean is not None, _like=mean)

@@ -44,7 +44,7 @@ NONCONVEX_FRACTION = 0.6  # the fraction of the usual work, if only negative cur
 
 def search_all_problems(claim: Claim, seed: int, furthest: bool = False) -> Finding:
     """Search parabolas and the plane, and then small problems where those have left something out."""
-    finding = _run_searches(claim, seed, furthest)
+    finding = with_small_problems(claim, search_claim(claim, seed, furthest=furthest, is_wide=True), seed)
     not_tried = [*finding.coverage.not_tried, *_untried_loop_counts(claim, finding.coverage)]
     return replace(finding, coverage=replace(finding.coverage, not_tried=not_tried))
 
@@ -58,9 +58,9 @@ def _untried_loop_counts(claim: Claim, coverage: Coverage) -> Iterator[str]:
             yield f"{name} above {longest:g}"
 
 
-def _run_searches(claim: Claim, seed: int, furthest: bool) -> Finding:
-    earlier = search_claim(claim, seed, furthest=furthest, is_wide=True)
-    fraction = _fraction_of_work(claim, earlier)
+def with_small_problems(claim: Claim, earlier: Finding, seed: int, share: float = 1.0) -> Finding:
+    """Add small problems where the earlier search has left something out, with this share of their work."""
+    fraction = share * _fraction_of_work(claim, earlier)
     if not fraction:
         return earlier
     try:
