@@ -17,6 +17,11 @@ QUANTITIES = {"distance": "||x_@ - x*||^2", "function_gap": "[f(x_@) - f*]", "gr
 OF_A_SUM = {"function_gap": "[F(x_@) - F*]"}
 
 
+def steps_in_k_rounds(period: int | str) -> str:
+    """Write the steps of k rounds, such as "4k"."""
+    return "k" if period == 1 else f"{period}k"
+
+
 class Status(enum.StrEnum):
     """How the search for a rate ended."""
 

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, TypeVar, cast
 
 from verify_rates._support import progress
 from verify_rates._support.lazy_imports import later
-from verify_rates.theory._lyapunov.answers import Status
+from verify_rates.theory._lyapunov.answers import Status, steps_in_k_rounds
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._lyapunov.rounds.rounding import at_least, printed
@@ -93,7 +93,7 @@ def counted_states(take: str, lag: int, steps: int) -> PlainData:
     """The entry of a mean that is taken after the steps, and not before them."""
     if take == Take.LAST or not lag:
         return {}
-    return {Key.MEAN_OVER: "0<j<=k" if take == Take.MEAN else f"0<t<={steps}k"}
+    return {Key.MEAN_OVER: "0<j<=k" if take == Take.MEAN else f"0<t<={steps_in_k_rounds(steps)}"}
 
 
 def _statement(said: Accepted, certificate: PlainData, proposed: PlainData) -> PlainData:

@@ -16,7 +16,7 @@ from verify_rates._support.progress import shown
 from verify_rates._support.screen import in_columns, paragraphs, wrapped
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, Answer, Obstacle, Status
+from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, Answer, Obstacle, Status, steps_in_k_rounds
 from verify_rates.theory._lyapunov.proof.rate_choice import decay, rounds_to
 from verify_rates.theory._lyapunov.proof.rate_program import Proof, Take
 from verify_rates.theory._lyapunov.rounds.directed_graphs import SHORT_STEPS
@@ -175,7 +175,9 @@ class Rate(Answer, Brief):
             falling = f"{power} {start}" if self.offset else f"{constant} * {power} {self._letter}"
             return f"{self._quantity('k')} <= {falling}{floor}"
         of_steps = self.statement["take"] == Take.MEAN_OF_STEPS
-        counted = self.statement.get(Key.MEAN_OVER, f"t<{self.steps_per_round}k" if of_steps else "j<k")
+        counted = self.statement.get(
+            Key.MEAN_OVER, f"t<{steps_in_k_rounds(self.steps_per_round)}" if of_steps else "j<k"
+        )
         mean = f"mean_{{{counted}}} {self._quantity('t' if of_steps else 'j')}"
         if self._is_weighted:
             q = "q'" if "q" in self.hyper else "q"

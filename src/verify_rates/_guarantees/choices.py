@@ -81,7 +81,7 @@ def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: b
     affordable = affordable_steps(trial, every_step=bool(proposal and proposal.every_step))
     count = whole(len(seeds) if isinstance(seeds, Sized) else seeds, "seeds", 1)
     affordable //= count
-    if proposal is None and experiment._open_rate and experiment.measure is None and _has_loose_gap(trial):
+    if proposal is None and experiment.measure is None and has_loose_gap(trial):
         experiment = replace(experiment, measure="grad_norm")._with_choices(experiment._chosen | {"measure"})
     proposal = proposal or _by_runs(experiment, trial, affordable)
 
@@ -95,16 +95,19 @@ def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: b
         reasons.append(
             f"{length['steps']:,} steps, {TOO_LONG if length['steps'] < proposal.steps else proposal.of_steps}"
         )
-        if proposal.mean and experiment.every is None:  # so that the mean needs no second run
+        # So that the mean needs no second run.  That of another measure needs one anyway.
+        if proposal.mean and experiment.every is None and proposal.mean.statement["measure"] in trial.values:
             length["every"] = record_spacing(proposal.mean, length["steps"], count)
     complete = replace(experiment, hyper={**proposal.hyper, **experiment.hyper}, seeds=seeds, **length)
     return Chosen(complete._with_choices(experiment._chosen | {*proposal.hyper, *length}), tuple(reasons), bounds)
 
 
-def _has_loose_gap(trial: History) -> bool:
+def has_loose_gap(trial: History) -> bool:
     """Without convexity, the gap may count from far below inf f.  The gradient then times the runs."""
+    if "function_gap" not in trial.values:
+        return False
     lowest, highest = setup_of(trial).problem.constants.f_star
-    return "function_gap" in trial.values and highest - lowest > share_of(trial) * first_error(trial, "function_gap")
+    return highest - lowest > share_of(trial) * first_error(trial, "function_gap")
 
 
 def _by_bound(trial: History, bounds: Bounds) -> _Proposal | None:

@@ -6,6 +6,7 @@ It is no bound, and no verdict rests on it.
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import cast
 
@@ -20,7 +21,7 @@ from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._quadratic.prediction import Forecast, quadratic_model
 from verify_rates.theory._quadratic.prediction.compression import is_roughly_modelled
 
-MOVES, MOST_MOVES = (2, 1.4, 1.1), 20  # of the learning rate, on the way up to the largest one
+MOVES, MOST_MOVES = (2, 1.4, 1.1), 20  # of the learning rate, on the way to the last one that works
 
 
 @dataclass(frozen=True)
@@ -31,6 +32,13 @@ class Prediction:
     largest_rate: float
     curve: tuple[np.ndarray, np.ndarray]  # some steps, and the expected errors there
     has_rough_compressor: bool
+    smallest_rate: float = math.nan  # it is searched only if the run's own rate is too small to reach the target
+
+    def describe_rates(self) -> str:
+        if math.isnan(self.smallest_rate):
+            return f"The largest learning rate that reaches the target in that model is about {self.largest_rate:g}."
+        ends = f"from about {self.smallest_rate:g} to {self.largest_rate:g}"
+        return f"It predicts that learning rates {ends} reach the target."
 
 
 def predict(setup: Setup, measure: str, target: float, horizon: int) -> Prediction | None:
@@ -48,19 +56,26 @@ def predict(setup: Setup, measure: str, target: float, horizon: int) -> Predicti
         model = quadratic_model(problem)
         forecast = Forecast(setup.method, model, setup.hyper, setup.compressor, setup.topology, sampled)
         factor, forecast.power = FACTOR_AND_POWER[measure]
-        steps, largest = forecast.steps(gamma, target / factor), _largest_rate(forecast, target / factor, gamma)
+        steps = forecast.steps(gamma, target / factor)
+        smallest, largest = _ends_of_rates(forecast, target / factor, gamma)
         times, errors = forecast.errors(gamma, horizon)
     except (Unsupported, UsageError):
         return None
     is_rough = any(is_roughly_modelled(compressor, problem.d) for compressor in _compressors_of(setup))
-    return Prediction(int(steps) if steps < math.inf else steps, largest, (times, factor * errors), is_rough)
+    return Prediction(int(steps) if steps < math.inf else steps, largest, (times, factor * errors), is_rough, smallest)
 
 
-def _largest_rate(forecast: Forecast, eps: float, given: float) -> float:
+def _ends_of_rates(forecast: Forecast, eps: float, given: float) -> tuple[float, float]:
     gamma = given if forecast.steps(given, eps) < math.inf else forecast.best(eps).gamma
     if math.isnan(gamma):
-        return gamma
-    for move in MOVES:
+        return gamma, gamma
+    smallest = _last_rate(forecast, eps, gamma, [1 / move for move in MOVES]) if given < gamma else math.nan
+    return smallest, _last_rate(forecast, eps, gamma, MOVES)
+
+
+def _last_rate(forecast: Forecast, eps: float, gamma: float, moves: Sequence[float]) -> float:
+    """Multiply a learning rate by each of the moves, for as long as it reaches the target."""
+    for move in moves:
         for _ in range(MOST_MOVES):
             if math.isinf(forecast.steps(move * gamma, eps)):
                 break

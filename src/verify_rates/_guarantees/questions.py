@@ -7,16 +7,25 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable
+from typing import cast
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import first_step, in_numbers, run, setup_of
 from verify_rates._guarantees.assumptions import Unmet, class_of
 from verify_rates._guarantees.claim_bounds import MEASURES
+from verify_rates._guarantees.proofs.schedules import at_first_step
 from verify_rates._pricing.run_seconds import NETWORK_OPTIONS, RunClock, with_defaults
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._worker_weights import require_equal_workers
+from verify_rates.solvers._worker_weights import has_weights
+
+with later():
+    from verify_rates._guarantees.noise_choice import class_of_weighted_run
+    from verify_rates._guarantees.run_rate import describe_class
+    from verify_rates.theory._lyapunov.rate_result import Rate
 
 Function = Callable[..., object]
+NARROWER_CLASSES = "`guarantee` also tries narrower classes, as for rand-k, so it may still find a bound."
 
 
 def ask(
@@ -41,10 +50,9 @@ def _rate(rate: Function, experiment: Experiment, options: dict[str, object]) ->
     """Ask about the class of the workers' functions with a bounded variance, for which ``formula`` has theorems."""
     setup = setup_of(first_step(experiment))
     try:
-        require_equal_workers(setup.problem, "a proved bound")
         # `rate` reads a schedule itself, and the class does not depend on it.
-        constant = {name: value[0] if isinstance(value, list) else value for name, value in setup.hyper.items()}
-        of_run = class_of(dataclasses.replace(setup, hyper=dict(constant)))
+        find_class = class_of_weighted_run if has_weights(setup.problem) else class_of
+        of_run = find_class(at_first_step(setup))
     except Unmet as why:
         raise Unsupported(f"a rate of this experiment: {why}") from None
     asked: dict[str, object] = {**of_run.arguments, "initial_value": of_run.start or 1.0}
@@ -52,7 +60,11 @@ def _rate(rate: Function, experiment: Experiment, options: dict[str, object]) ->
         asked.pop("mu", None)
     if of_run.strongly_convex and experiment.measure in MEASURES and "measure" not in experiment._chosen:
         asked["measure"] = experiment.measure
-    return rate(setup.method, in_numbers(experiment, dict(experiment.hyper)), **asked | options)
+    answer = cast("Rate", rate(setup.method, in_numbers(experiment, dict(experiment.hyper)), **asked | options))
+    if answer.ok or options.keys() & of_run.arguments.keys():  # then the user has chosen another class
+        return answer
+    why = f"{answer.why.rstrip('.')}. {describe_class(setup, answer)}. {NARROWER_CLASSES}"
+    return dataclasses.replace(answer, why=why)
 
 
 def _timeline(timeline: Function, experiment: Experiment, options: dict[str, object]) -> object:

@@ -12,7 +12,7 @@ from __future__ import annotations
 import enum
 import itertools
 import math
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property, partial
@@ -21,13 +21,16 @@ from typing import NamedTuple, cast
 from verify_rates._experiment.runs import TRIAL_RATE
 from verify_rates._guarantees.assumptions import ClassOfRun, Refuted, Unmet
 from verify_rates._guarantees.noise_choice import LOW_FLOOR
+from verify_rates._guarantees.proofs.schedules import at_first_step, schedules_of
 from verify_rates._guarantees.rand_k import with_unbiased_class
 from verify_rates._guarantees.run_rate import (
     Form,
     class_of_run,
+    divides_by_root,
     forms_to_bound,
     prove_quickly,
     prove_rate,
+    prove_without_sums,
     questions_of,
     why_no_bound,
 )
@@ -35,7 +38,6 @@ from verify_rates._runs import repeated
 from verify_rates._support.progress import doing
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import Setup
-from verify_rates.solvers._step_inspection import every_word
 from verify_rates.theory._lyapunov.answers import Obstacle, Status
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate_answer import NONE_FOUND
@@ -92,20 +94,27 @@ def tuned_bound(
     open_names: Collection[str] = (),
     rounds: int | None = None,
     last_only: bool = False,
+    leading_only: bool = False,
 ) -> Bounds:
     """Return the bounds of a run, whose target is this share of its initial error.  Refuted if a declaration is wrong.
 
     The learning rate is searched if it is among ``open_names``, and an open ``eta`` of gossip may then be lowered.
     Otherwise ``last`` is made for a run of so many ``rounds``.  With ``last_only``, no mean of the gap counts.
+    With ``leading_only``, the last iterate is not proved beside a mean that has won the search.
     """
     setup = setup.as_it_ran()
     name = learning_rate_name(setup)
     if name in open_names:
         setup = replace(setup, hyper=setup.hyper | {str(name): 1.0})  # the class is the same for every value
     try:
+        schedules = {} if name in open_names else schedules_of(setup)
+        setup = at_first_step(setup) if schedules else setup
         of_run = with_unbiased_class(class_of_run(setup), setup)
         forms = forms_to_bound(setup, of_run, measure)
-        search = _Search(setup, of_run, forms[0], share, forms[0] == ("function_gap", Take.LAST) and not last_only)
+        wants_mean = forms[0] == ("function_gap", Take.LAST) and not last_only
+        search = _Search(setup, of_run, forms[0], share, wants_mean, leading_only)
+        if schedules:
+            return search.with_schedules(forms, rounds, schedules)
         if name not in open_names:
             return search.at_given_rate(forms, rounds)
         with at_most(ALL_WORK):
@@ -150,6 +159,7 @@ class _Search:
     form: Form
     share: float
     wants_mean: bool
+    leading_only: bool
     is_costly: bool = False
     means: dict[float, Rate] = field(default_factory=dict, init=False)
     lasts: dict[float, Rate] = field(default_factory=dict, init=False)
@@ -211,18 +221,36 @@ class _Search:
                 return questions[0].failure
         return self.last(gamma)
 
+    def with_schedules(self, forms: list[Form], rounds: int | None, schedules: Mapping[str, object]) -> Bounds:
+        """A step that changes with t has a bound only on its last iterate."""
+        forms = [(measure, Take.LAST) for measure, _ in forms]
+        proved = prove_rate(self.setup, self.of_run, forms, rounds, schedules=schedules)
+        return Bounds({}, proved if proved.ok else None, None, why_no_bound(self.setup, proved))
+
+    def _averaged_thoroughly(self, gamma: float) -> Rate | None:
+        """If the quick bound on the mean misses the target, a long round gets a second try."""
+        quick = self.averaged(gamma)
+        if self.wants_mean and math.isinf(self.rounds(quick)):
+            with suppress(*REFUSALS), at_most(ALL_WORK):
+                proved = prove_without_sums(self.setup, self.of_run, (self.form[0], Take.MEAN), self.target)
+                if self.rounds(proved) < math.inf or (proved.ok and quick is None):
+                    return proved
+        return quick
+
     def at_given_rate(self, forms: list[Form], rounds: int | None) -> Bounds:
         gamma = cast(float, self.setup.hyper.get(self.name, 0.0))
         has_target = 0 < self.target < math.inf
         proved = prove_rate(self.setup, self.of_run, forms, rounds, self.target if has_target and not rounds else None)
-        found = Bounds({}, proved if proved.ok else None, None, why_no_bound(proved))
+        found = Bounds({}, proved if proved.ok else None, None, why_no_bound(self.setup, proved))
         if not has_target:
             return found
-        found = found._replace(averaged=self.averaged(gamma))
+        found = found._replace(averaged=self._averaged_thoroughly(gamma))
         form = proved.statement["measure"], self.form[1]
         own = replace(self, form=form, wants_mean=False) if proved.ok and form != self.form else self
         if min(own.rounds(proved), self.rounds(found.averaged)) < math.inf or proved._obstacle in INCURABLE:
             return found
+        if divides_by_root(self.setup):  # no bound would choose the smaller learning rate that the remedy promises
+            return found._replace(remedy=own.remedy_for_floor(proved))
         with suppress(*REFUSALS), at_most(WORK_ON_MEANS):
             prove = (lambda gamma, _: own.mean(gamma)) if own.wants_mean else own.promising_last
             smaller = _descend(prove, min(SKIP_AFTER_FAILURE * gamma, own.longest_step), own.target) if gamma else ()
@@ -236,8 +264,7 @@ class _Search:
         return Remedy.LARGER_BATCH if is_noise and getattr(self.setup.problem, "batch", None) else Remedy.NONE
 
     def tuned(self, *, may_lower_eta: bool) -> Bounds:
-        method = self.setup.method
-        if "sqrt" in every_word(method, method.hypers(**self.setup.hyper)):
+        if divides_by_root(self.setup):
             raise Unmet("the bounds of steps like Adam's are too weak to choose a learning rate")
         tried = self._try_rates()
         best = self.fastest(tried)
@@ -292,10 +319,12 @@ class _Search:
     def _beside_mean(self, mean: Rate) -> Bounds:
         gamma = mean.hyper[self.name]
         found = Bounds({self.name: gamma}, None, mean, OUT_OF_WORK)
+        if self.leading_only:
+            return found
         doing(f"bounding the last iterate at the learning rate {gamma:g}")
         with at_most(ALL_WORK):
             proved = self.last(gamma, ALL_WORK)
-            return found._replace(last=proved if proved.ok else None, why=why_no_bound(proved))
+            return found._replace(last=proved if proved.ok else None, why=why_no_bound(self.setup, proved))
         return found
 
     def _without_bound(self, failures: list[Rate]) -> Bounds:
@@ -305,7 +334,7 @@ class _Search:
         if not lowest.ok and lowest._obstacle is Obstacle.STEP_SIZE:  # the advice of a smaller one has been followed
             return Bounds({}, None, None, f"down to {self.name} = {lowest.hyper[self.name]:g}, {NONE_FOUND}")
         if not lowest.ok:
-            return Bounds({}, None, None, why_no_bound(lowest))
+            return Bounds({}, None, None, why_no_bound(self.setup, lowest))
         why = f"the lowest floor of the bounds that were tried is {lowest.floor:.3g}, and the target {self.target:.3g}"
         return Bounds({}, None, None, why, self.remedy_for_floor(lowest))
 

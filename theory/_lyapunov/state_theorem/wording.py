@@ -17,7 +17,7 @@ import sympy as sp
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._operators.builtin_operators import Polar, RobustMean, Share
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES
+from verify_rates.theory._lyapunov.answers import OF_A_SUM, QUANTITIES, steps_in_k_rounds
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol
 from verify_rates.theory._lyapunov.rounds.round_question import statement_of
@@ -264,7 +264,7 @@ class Wording:
         left = {
             Take.LAST: self._quantity("k"),
             Take.MEAN: f"mean_{{{self.statement.data.get(Key.MEAN_OVER, 'j<k')}}} {self._quantity('j')}",
-            Take.MEAN_OF_STEPS: f"mean_{{t<{self.steps}k}} {self._quantity('t')}",
+            Take.MEAN_OF_STEPS: f"mean_{{t<{steps_in_k_rounds(self.steps)}}} {self._quantity('t')}",
         }
         return f"{left[Take(self.said.take)]} <= {' + '.join(self.bound.terms())}"
 
