@@ -13,18 +13,20 @@ import dataclasses
 import hashlib
 import os
 from collections.abc import Iterator
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._caching.code_digests import package_digest, stamp_of_step, versions
 from verify_rates.solvers._caching.result_cache import Kept
-from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.oracle import Oracle
+
+if TYPE_CHECKING:
+    from verify_rates.solvers._engine.history import Setup
 
 with later():
     from verify_rates.problems._digest import fingerprint_of

@@ -6,6 +6,7 @@ import math
 from collections.abc import Callable
 from dataclasses import replace
 from itertools import pairwise
+from weakref import WeakKeyDictionary
 
 import numpy as np
 
@@ -35,6 +36,9 @@ RESOLUTION = 100  # a bound is compared with runs down to this multiple of their
 SHORT_STEP = 1e-6  # relative; it spans a few numbers in float32
 PROBES, ROUGH_MARGIN = 8, 10
 ROUNDING_OF_RUN = 1000 * np.finfo(float).eps  # relative
+
+# The bounds on the last iterate and on the mean both need the early records of the same runs.
+_early_runs: WeakKeyDictionary[Setup, dict[object, History]] = WeakKeyDictionary()
 
 
 def is_mean(proved: Rate | None) -> bool:
@@ -91,7 +95,9 @@ def errors_of(
     rounds = last // period
     if proved and is_mean(proved):
         stride, every = min(last, stride_of_mean(proved)), record_spacing(proved, last, len(history.bits))
-        if not (is_recorded and _widest_gap(history, stride) <= every):
+        # A mean that skips rounds anyway can do with the usual records of a run, which are one fewer.
+        allowed = every if every == stride else max(every, math.ceil(last / (MAX_RECORDS - 1)))
+        if not (is_recorded and _widest_gap(history, stride) <= allowed):
             history = repeated(setup, steps=last - last % stride, measure=measure, every=every)
         history = with_early_records(history, measure, period)
         steps = np.unique(np.geomspace(1, rounds, MAX_RECORDS).round().astype(int)) * period
@@ -107,8 +113,11 @@ def with_early_records(history: History, measure: str, period: int) -> History:
     rounds = history.steps[history.steps % period == 0][1 : 1 + COARSE_RECORDS] // period
     if not len(rounds) or rounds[0] <= 1:
         return history
-    setup = setup_of(history).as_it_ran()
-    return _joined(zoomed_runs(setup, measure, period, int(rounds[-1]), history.settings["trials"]), history)
+    setup, last, seeds = setup_of(history), int(rounds[-1]), history.settings["trials"]
+    known = _early_runs.setdefault(setup, {})
+    if (key := (measure, period, last, *seeds)) not in known:
+        known[key] = zoomed_runs(setup.as_it_ran(), measure, period, last, seeds)
+    return _joined(known[key], history)
 
 
 def from_first_round(history: History, measure: str, proved: Rate | None) -> tuple[History, np.ndarray, np.ndarray]:

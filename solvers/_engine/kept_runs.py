@@ -1,0 +1,74 @@
+"""The runs of a guarantee are kept on disk, with all their bits.  A plain ``simulate`` always runs."""
+
+from __future__ import annotations
+
+import base64
+import dataclasses
+import io
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from contextvars import ContextVar
+from typing import cast
+
+import numpy as np
+
+from verify_rates._support.lazy_imports import later
+from verify_rates.solvers._engine.engine_choice import Notes, Outcome, is_one_of_many, trial_seconds
+from verify_rates.solvers._engine.plan import Plan, Seed, Trial
+from verify_rates.solvers._losses import LOSSES
+from verify_rates.solvers.measures import MEASURES
+
+with later():
+    from verify_rates.solvers._caching.kept_work import store_of
+
+LEAST_SECONDS = 0.05  # estimated; a shorter job takes about as long as its key
+MOST_NUMBERS = 2**21  # of one file
+
+_is_keeping = ContextVar("is_keeping", default=False)
+
+
+@contextmanager
+def keeping_runs() -> Iterator[None]:
+    """Within this block, runs come from the cache and go into it."""
+    token = _is_keeping.set(True)
+    try:
+        yield
+    finally:
+        _is_keeping.reset(token)
+
+
+def kept_or_run(plan: Plan, seeds: list[Seed], engine: object, dtype: object, run: Callable[[], Outcome]) -> Outcome:
+    """Return what ``run`` returns, or has returned for the same job."""
+    are_ours = all(function in (MEASURES | LOSSES).values() for function in plan.measures.values())
+    if not (_is_keeping.get() and are_ours and _pays(plan, len(seeds))):
+        return run()
+    parts = {field.name: getattr(plan, field.name) for field in dataclasses.fields(plan)}
+    parts |= {"measures": list(plan.measures), "track": sorted(plan.track), "running": sorted(plan.running)}
+    parts |= {"engine": engine, "dtype": dtype, "compiles_sooner": is_one_of_many()}
+    method, problem = parts.pop("method"), parts.pop("problem")
+    store = store_of("runs", method, plan.hyper(0), problem, parts)
+    if found := store.find(seeds):
+        texts, notes = cast(tuple[list[str], Notes], found)
+        return [_trial_from(text) for text in texts], notes
+    trials, notes = run()
+    if store.stamp:
+        store.keep(seeds, [[_as_text(trial) for trial in trials], notes])
+    return trials, notes
+
+
+def _pays(plan: Plan, seeds: int) -> bool:
+    numbers = seeds * (plan.size + 2 * (len(plan.measures) + 1) * len(plan.records))
+    is_small = numbers <= MOST_NUMBERS and not plan.keep_states
+    return is_small and plan.steps > 1 and seeds * trial_seconds(plan) > LEAST_SECONDS
+
+
+def _as_text(trial: Trial) -> str:
+    file = io.BytesIO()
+    for field in trial:
+        np.save(file, field)
+    return base64.b64encode(file.getvalue()).decode()
+
+
+def _trial_from(text: str) -> Trial:
+    file = io.BytesIO(base64.b64decode(text))
+    return Trial._make(np.load(file) for _ in Trial._fields)
