@@ -106,6 +106,7 @@ nav:
           - reference/compare.md
           - reference/prediction.md
           - reference/runs.md
+          - reference/experiments.md
           - reference/networks.md
           - reference/planner.md
           - reference/training.md

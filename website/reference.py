@@ -29,6 +29,17 @@ NOTICE = "<!-- `make reference` writes this page from the package and from websi
 NAMES = re.compile(r"^`[\w.]+`(?:,\s`[\w.]+`)*$", re.MULTILINE)
 LISTED_KIND = re.compile(r"^    verify-rates list (\w+)$", re.MULTILINE)
 EXAMPLE = re.compile(r"^Example: (.+?)(?=\n\n|\Z)", re.MULTILINE | re.DOTALL)
+RESULTS = (
+    "History",
+    "Guarantee",
+    "Guarantees",
+    "Rate",
+    "RateFormula",
+    "WorstCase",
+    "Comparison",
+    "TimeLine",
+    "Traffic",
+)
 SIGNATURE_WIDTH = 76
 FIELDS = {
     Kind.SHARED: "one vector that all workers know, such as the server's model. In a run it has the shape `(d,)`.",
@@ -63,6 +74,8 @@ def _public(name: str) -> object:
 
 def _entry(name: str) -> str:
     value = _public(name)
+    if name in RESULTS:
+        return _answer_entry(value)
     blocks = [f"### `{name}`"]
     if inspect.isfunction(value) or (inspect.isclass(value) and "__dataclass_fields__" in vars(value)):
         blocks.append(_signature(f"vr.{name}", value))
@@ -91,18 +104,18 @@ def _parameters(function: Callable[..., object]) -> str:
 
 
 def _answer_class(function: object) -> type | None:
-    """The class of ours that a function returns, unless it has an entry as a public name."""
+    """The class of ours that a function returns, unless a user makes it too."""
     if not inspect.isfunction(function):
         return None
     function = inspect.unwrap(function)
     name = str(function.__annotations__.get("return"))
     answer = function.__globals__.get(name)
     ours = inspect.isclass(answer) and answer.__module__.startswith("verify_rates.")
-    return answer if ours and name not in vr.__all__ else None
+    return answer if ours and (name in RESULTS or name not in vr.__all__) else None
 
 
 def _answer_classes() -> list[type]:
-    answers = {_answer_class(_public(name)) for name in vr.__all__}
+    answers = {_answer_class(_public(name)) for name in vr.__all__} - set(map(_public, RESULTS))
     return sorted(filter(None, answers), key=lambda answer: (answer.__name__, answer.__module__))
 
 

@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
 
+    import verify_rates
+
 MAX_SETUP_BYTES = 10**6  # in a pickle of runs without an experiment; a user's data may be far larger than the runs
 FAR = 10  # a measure must exceed its start by this factor before the run is called diverged
 
@@ -164,9 +166,9 @@ class History(Plain, Packed):
         return int(self.steps[record]) if record < len(self.steps) else None
 
     @property
-    def experiment(self) -> views._Experiment:
+    def experiment(self) -> verify_rates.Experiment:
         """The :class:`verify_rates.Experiment` that repeats these runs, with all its defaults."""
-        return cast(views._Experiment, views._derived("_experiment", "_EXPERIMENT", self))
+        return cast("verify_rates.Experiment", views._derived("_experiment", "_EXPERIMENT", self))
 
     def time_to(
         self, target: float | str | None = None, network: Mapping[str, object] | None = None

@@ -28,7 +28,8 @@ def definition(name, imports):
     signature, scope = inspect.signature(function), inspect.unwrap(function).__globals__
     result = str(signature.return_annotation)
     if inspect.isclass(kind := scope.get(result)) and kind.__module__.startswith("verify_rates."):
-        imports.add(f"from {kind.__module__} import {result}")
+        if result not in vr.__all__:
+            imports.add(f"from {kind.__module__} import {result}")
     elif result.startswith("dict"):
         result = "dict[str, Any]"
     else:
@@ -40,8 +41,8 @@ def definition(name, imports):
     usual = f'def {name}({arguments}) -> {result}:\n    """{summary}"""\n'
     if name not in TAKE_EXPERIMENTS:
         return usual
-    imports.update(["from typing import overload", "from verify_rates._support.views import _Experiment"])
-    return f"@overload\n{usual}@overload\ndef {name}(method: _Experiment, **changes: object) -> {result}: ...\n"
+    imports.add("from typing import overload")
+    return f"@overload\n{usual}@overload\ndef {name}(method: Experiment, **changes: object) -> {result}: ...\n"
 
 
 def text():

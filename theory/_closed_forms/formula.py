@@ -25,6 +25,7 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, real
+from verify_rates.solvers._copies import Packed
 from verify_rates.theory._closed_forms.field import OutOfTime, Point, Quotient, near, time_limit
 from verify_rates.theory._closed_forms.formula_text import Notation, as_text, blocks_of
 from verify_rates.theory._closed_forms.instances import Mode, modes_of
@@ -69,7 +70,7 @@ class Ends(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Formula:
+class Formula(Packed):
     """A factor per round, or a worst case, in letters.
 
     Attributes

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from verify_rates._arguments.read_code import asked
 from verify_rates._arguments.spellings import has_values, joined, read_delta, unpack_method
 from verify_rates._support import views
-from verify_rates._support.docstrings import with_parameters
+from verify_rates._support.docstrings import with_paragraph, with_parameters
 from verify_rates._support.ignored_warning import Default
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import shown
@@ -77,6 +77,9 @@ OF_THE_PROBLEM = (
     "weights",
 )  # arguments of a run that describe it
 TAKE_EXPERIMENTS = ("simulate", "rate", "timeline", "traffic")
+TAKES_AN_EXPERIMENT = (
+    "A :class:`verify_rates.Experiment` may stand in place of the method.  Named arguments change its values."
+)
 OVER_L = re.compile(r"((?:0|[1-9][0-9]{0,8})(?:\.[0-9]{1,15})?)/L")
 PROBLEM = ("L", "L_max", "mu", "mu_min", "n")  # letters of a problem that is run on
 
@@ -282,6 +285,8 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
     vars(read)["__signature__"] = _with_spellings(signature(function), letters)
     added = [name for name in signature(read).parameters if name not in parameters]
     read.__doc__ = with_parameters(function.__doc__, {name: _SPELLINGS[name] for name in added})
+    if function.__name__ in TAKE_EXPERIMENTS:
+        read.__doc__ = with_paragraph(read.__doc__, TAKES_AN_EXPERIMENT)
     read.__module__ = "verify_rates"  # where it is found again, as by pickle
     return read
 

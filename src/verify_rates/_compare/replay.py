@@ -9,6 +9,7 @@ from functools import partial
 from verify_rates._compare.answer.result import Pending, Point, Study
 from verify_rates._experiment.record import FULL_PASS, Experiment
 from verify_rates._pricing.axes import Axis, Link
+from verify_rates._pricing.run_seconds import with_defaults
 from verify_rates._pricing.settings import DELTA, hyper_parameters
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs.entrant import Entrant
@@ -38,9 +39,7 @@ def _make_experiment(entrant: Entrant, link: Link, point: Point) -> Experiment:
     if reason := _why_no_experiment(entrant, point):
         raise Unsupported(f"an experiment that repeats {entry.label}: {reason}")
     settings = entrant.complete(point.tuned_settings)
-    network: dict = {**plan.network, **plan.as_given, "latency": link.latency, "bandwidth": link.bandwidth}
-    if plan.recording and plan.recording.has_own_latency:
-        del network["latency"]
+    network = _network_at(link, entrant)
     if settings.get(DELTA) == 1:  # whole vectors were not compressed
         network["encode"] = without_time(network["encode"])
     options: dict = {**plan.run_options(entry), **point.tuned_run}
@@ -63,6 +62,18 @@ def _make_experiment(entrant: Entrant, link: Link, point: Point) -> Experiment:
     )
     chosen = {"gamma", "x0", "seeds", "seed", "steps", "every"}
     return experiment._with_choices(chosen | {"accumulate"} if len(plan.batches) > 1 else chosen)
+
+
+def _network_at(link: Link, entrant: Entrant) -> dict:
+    """A latency or a bandwidth that was neither given nor varied stays a default, so that it scales no later trace."""
+    plan = entrant.plan
+    network = {**plan.network, **plan.as_given}
+    for name in ("latency", "bandwidth"):
+        is_default = name in plan.as_given and len({getattr(one, name) for one in plan.links}) == 1
+        network[name] = None if is_default else getattr(link, name)
+    if plan.recording and plan.recording.has_own_latency:
+        del network["latency"]
+    return with_defaults({name: value for name, value in network.items() if value is not None}, entrant.task.problem)
 
 
 def _why_no_experiment(entrant: Entrant, point: Point) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import KW_ONLY, InitVar, dataclass, field
 from functools import cached_property
-from typing import TypeVar, cast
+from typing import Protocol, TypeVar, cast
 
 import numpy as np
 
@@ -43,6 +43,15 @@ ARRIVALS = ("lasting", "first")
 LEARNING_RATES = ("gamma", "lr")
 MAX_PRINTED = 200  # values of one list
 Value = TypeVar("Value")
+Given = TypeVar("Given", contravariant=True)
+Held = TypeVar("Held", covariant=True)
+
+
+class _Read(Protocol[Given, Held]):
+    """Tells a type checker that a field is given in one form, and held in another."""
+
+    def __set__(self, record: object, value: Given) -> None: ...
+    def __get__(self, record: object, owner: type) -> Held: ...
 
 
 class Frozen(Mapping[str, Value]):
@@ -104,8 +113,8 @@ class Experiment(views._Experiment, Packed):
     (4, 2.12)
     """
 
-    method: str | Method
-    problem: str | Oracle | None = None
+    method: _Read[str | Method, Method]
+    problem: _Read[str | Oracle | None, Oracle] = None  # type: ignore[assignment]  # as it is given
     hyper: Mapping[str, object] = field(default_factory=dict)
     _: KW_ONLY
     compressor: object = None
@@ -265,11 +274,11 @@ class Experiment(views._Experiment, Packed):
 
     @property
     def _method(self) -> Method:
-        return cast(Method, self.method)
+        return self.method
 
     @property
     def _problem(self) -> Oracle:
-        return cast(Oracle, self.problem)
+        return self.problem
 
     @property
     def _open_rate(self) -> str | None:

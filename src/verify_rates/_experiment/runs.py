@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from verify_rates import _runs
-from verify_rates._arguments.values import on_a_problem, reads
+from verify_rates._arguments.values import Schedule, on_a_problem, reads
 from verify_rates._experiment.parts import as_run
-from verify_rates._experiment.record import Experiment, in_numbers
+from verify_rates._experiment.record import LEARNING_RATES, Experiment, in_numbers, is_schedule
 from verify_rates._pricing.workload import default_size
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing
@@ -23,6 +23,7 @@ with later():
     from verify_rates._pricing.run_seconds import RunClock, with_defaults
 
 TRIAL_RATE = 1e-9  # the learning rate of a single step that only shows the settings and the initial error
+PROBED_STEPS = 1000  # of a schedule, if the experiment has no number of steps
 OF_THE_ENGINE = ("compressor", "topology", "sampled", "delays", "x0", "seed", "every", "until", "engine", "dtype")
 _simulate = reads(_runs.simulate, on_a_problem)
 
@@ -52,7 +53,24 @@ def first_step(experiment: Experiment) -> History:
         hyper = {experiment._open_rate: TRIAL_RATE} | hyper
     if experiment.steps:  # a value may be a formula in the number of steps
         hyper = in_numbers(experiment, hyper)
-    return run(replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None))
+    trial = run(replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None))
+    if schedules := _schedules(experiment, hyper):  # within one step they are constants
+        return replace(trial, setup=replace(setup_of(trial), hyper=setup_of(trial).hyper | schedules))
+    return trial
+
+
+def _schedules(experiment: Experiment, hyper: dict[str, object]) -> dict[str, list[float]]:
+    """List the values that change from step to step, except the learning rate, which changes no class and no price."""
+    steps, schedules = experiment.steps or PROBED_STEPS, {}
+    values: dict = hyper if experiment.steps else in_numbers(experiment._with(steps=steps), hyper)
+    for name, value in values.items():
+        if name in LEARNING_RATES or not is_schedule(value):
+            continue
+        if callable(value):
+            value = value.first(steps) if isinstance(value, Schedule) else map(value, range(steps))
+        if len(set(listed := list(map(float, value))[:steps])) > 1:
+            schedules[name] = listed
+    return schedules
 
 
 def _completed(experiment: Experiment, history: History) -> Experiment:

@@ -9,7 +9,11 @@ constant with which a theorem covers it.
 from __future__ import annotations
 
 import math
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from types import ModuleType
+
+import numpy as np
 
 from verify_rates._arguments.spellings import SPARSIFIERS
 from verify_rates.solvers._models import compressor_on
@@ -18,6 +22,7 @@ from verify_rates.solvers._tensors import Shapes
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors._by_tensor import InTiles
+from verify_rates.solvers.compressors.base import BaseCompressor
 from verify_rates.solvers.compressors.blocks import BlockTopK, SampledTopK
 from verify_rates.solvers.compressors.common import RandK, TopK
 from verify_rates.solvers.oracle import Compressor
@@ -162,3 +167,38 @@ class Messages:
 
     def _flat_block_size(self, d: int) -> int:
         return self.compressor.size(d) if isinstance(self.compressor, BlockTopK) else d
+
+
+@dataclass(frozen=True)
+class InPieces(BaseCompressor):
+    """Prices a user's compressor for a model with so many ``entries``, which is sent in pieces of the run's length."""
+
+    single: Compressor
+    length: int
+    entries: int
+
+    def __post_init__(self) -> None:
+        vars(self)["name"] = self.single.name  # on the class, a name would enter the catalogue
+
+    @property
+    def k(self) -> int | None:
+        """The entries of a mask, if the compressor names them."""
+        kept = getattr(self.single, "k", None)
+        return kept and round(kept * self.entries / self.length)
+
+    def rows(self, v: np.ndarray, gens: Sequence[np.random.Generator], xp: ModuleType) -> np.ndarray:
+        padded = np.pad(v, ((0, 0), (0, -v.shape[1] % self.length)))
+        pieces = np.hsplit(padded, padded.shape[1] // self.length)
+        return np.hstack([self.single(piece, list(gens), xp) for piece in pieces])[:, : v.shape[1]]
+
+    def classes(self, d: int) -> dict[str, float]:
+        """Relative errors are those of one piece, and absolute ones add up."""
+        of_piece = self.single.constants(self.length)
+        return of_piece | ({"Delta2": of_piece["Delta2"] * math.ceil(d / self.length)} if "Delta2" in of_piece else {})
+
+    def bits(self, d: int) -> float | None:
+        of_piece = self.single.bits(self.length)
+        return of_piece and of_piece * d / self.length
+
+    def describe(self) -> str:
+        return f"{self.single} in pieces of {self.length} entries"

@@ -17,12 +17,13 @@ import numpy as np
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, READERS, Link
 from verify_rates._pricing.bandwidth_trace import STARTS, read_recording, require_fixed_speeds
 from verify_rates._pricing.costs import describe_exchange
-from verify_rates._pricing.messages import Messages
+from verify_rates._pricing.messages import InPieces, Messages
 from verify_rates._pricing.number_formats import format_number, format_quantity
 from verify_rates._pricing.settings import Choice
 from verify_rates._pricing.speeds import Speeds, read_speeds
 from verify_rates._pricing.trace_costs import TraceCosts
 from verify_rates._pricing.workload import DEFAULT_COMPUTE, batches_of_gradient, default_size
+from verify_rates._support.ignored_warning import warn_of_ignored
 from verify_rates._support.lists import counted
 from verify_rates._support.plain_data import plain
 from verify_rates.errors import Unsupported, UsageError
@@ -37,7 +38,6 @@ from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import ARGUMENTS, INSTANT, Network
 from verify_rates.theory._timeline import question
-from verify_rates.theory._timeline.exchange import table
 from verify_rates.theory._timeline.line import is_simulated, timeline
 from verify_rates.theory._timeline.stragglers import varies
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
@@ -46,6 +46,7 @@ from verify_rates.theory._timeline.transports import TRANSPORTS
 from verify_rates.theory._timeline.warm_up import warm_up_of
 
 ROUNDING = 1e-9  # of a step's time; a shorter wait is none
+DELAYS_AS_TAU = "the seconds let every message take tau steps, whatever the delays are; shorter ones may cost more time"
 AS_RUN = Choice({})  # nothing is left to tune
 # The run itself has the workers, their graph and their compressor.
 NETWORK_OPTIONS = ARGUMENTS - {"n", "compressor", "topology", "sampled"} | {"trace", "gaps", "relative_bandwidth"}
@@ -149,12 +150,17 @@ class RunClock:
                 "one time line for a trace, for links of unequal speed, or for sums of random compute times; "
                 "time_to() of the runs gives their seconds"
             )
+        if self._setup.options.get("delays") is not None:
+            warn_of_ignored(DELAYS_AS_TAU)
         given = self._given if self._is_simulated or self._speeds.random else self._network.given
         return {"method": self._method, "hyper": self._hyper, **given}
 
     def traffic_arguments(self) -> dict[str, object]:
         """Return the arguments with which ``traffic`` counts the messages that this clock times."""
         given = self._given
+        if "bytes_share" in given:
+            warn_of_ignored("bytes_share sets only the seconds; traffic counts the messages of the runs' compressor")
+            given = _arguments(self._setup, {name: value for name, value in given.items() if name != "bytes_share"})
         return {
             "method": self._method,
             "hyper": self._hyper,
@@ -259,6 +265,8 @@ class RunClock:
                 "Warning: these runs and bounds draw the workers uniformly, but the clock takes the first to finish. "
                 "So no seconds are proved, and `compare` gives truer simulated ones."
             )
+        elif self._setup.options.get("delays") is not None:
+            yield f"Warning: {DELAYS_AS_TAU}."
         if self._recording:
             yield from (f"{remark}." for remark in self._recording.remarks() if remark.startswith("Warning"))
             if steps > (limit := self._on_trace.max_simulated_steps(AS_RUN)):
@@ -305,11 +313,9 @@ def _arguments(setup: Setup, network: Mapping[str, Any]) -> dict[str, Any]:
         return given | {"compressor": compressor}
 
     entries = entries_of(given["size"])
+    if is_own(compressor) and entries != d:
+        return given | {"compressor": InPieces(compressor, d, entries)}
     if is_own(compressor) or isinstance(compressor, ByTensor):
-        # It is defined for d entries only, so a larger model is sent in pieces of that length.
-        if entries != d and "bandwidth" in given:
-            given["bandwidth"] = table(given["bandwidth"], "bandwidth", units.bits_per_second) * d / entries
-            given["size"] = units.ModelSize.of(d, 8 * units.number_bytes(given["size"]))
         return given | {"compressor": compressor}
     messages = Messages.of(compressor, d)
     (share,) = messages.nearest_deltas(d, wanted=[]) if messages.is_sparse else (1.0,)

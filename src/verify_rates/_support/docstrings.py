@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Mapping
 
 HEADING = "Parameters"
@@ -24,3 +25,11 @@ def with_parameters(docstring: str | None, meanings: Mapping[str, str]) -> str |
     known = described(docstring)
     added = "".join(f"\n{indent}{name} : {meaning}" for name, meaning in meanings.items() if name not in known)
     return f"{before}{heading}{section}{added}{gap}{rest}"
+
+
+def with_paragraph(docstring: str | None, paragraph: str) -> str | None:
+    """The docstring with this paragraph after its summary."""
+    if not docstring:
+        return docstring
+    summary, _, rest = inspect.cleandoc(docstring).partition("\n\n")
+    return f"{summary}\n\n{paragraph}\n\n{rest}"

@@ -12,10 +12,10 @@ from typing import cast
 
 import numpy as np
 
-from verify_rates._experiment.record import FULL_PASS, Experiment
-from verify_rates._experiment.runs import in_numbers
+from verify_rates._experiment.parts import as_run, comparable
+from verify_rates._experiment.record import FULL_PASS, Experiment, in_numbers
 from verify_rates._pricing.axes import READERS
-from verify_rates._pricing.run_seconds import with_defaults
+from verify_rates._pricing.run_seconds import as_given, with_defaults, without_defaults
 from verify_rates._tuning.question.entries import DELAY, MethodSpec, read_entry
 from verify_rates._tuning.question.task import gradient_spread
 from verify_rates.errors import UsageError
@@ -67,6 +67,17 @@ def warn_of_defaults(experiments: Sequence[Experiment], given: Mapping[str, obje
     if not has_goal and all(one.target == Experiment.target for one in experiments):
         yield "Warning: the experiment's target of 10 % is loose; with target='1%', another method may win"
 
+    if any(one.arrival != "first" for one in experiments):
+        yield "Warning: compare times arrival='first'; the experiment's lasting arrival may come later"
+
+    varied = over if isinstance(over := given.get("over"), Mapping) else {}
+    for one in experiments:
+        method, own = one._method, {*(one.hyper.keys() - one._chosen), *varied}
+        defaults = {name: value for name, value in method.hyper._field_defaults.items() if name not in own}
+        for name in (name for name, value in defaults.items() if method.usual.get(name, value) != value):
+            usual = f"its usual {name} = {method.usual[name]}"
+            yield f"Warning: compare gives {method.name} {usual}, where simulate takes {defaults[name]:g}"
+
 
 def _has_few_seeds(experiment: Experiment) -> bool:
     return experiment.seeds in range(MIN_SEEDS)
@@ -80,13 +91,14 @@ def _question_of(experiment: Experiment, left_to_call: Collection[str]) -> dict[
     own = {name: value for name, value in values.items() if repr(value) != repr(getattr(Experiment, name))}
     if experiment.network is not None:
         values |= {"collective": None, "encode": 0.0, "link": "fifo", "trace": None, "relative_bandwidth": None}
-        values |= with_defaults(experiment.network, experiment._problem)
-        own |= experiment.network
+        values |= as_given(with_defaults(experiment.network, experiment._problem))
+        own |= without_defaults(experiment.network)
     values["measure"] = "held_out_loss" if has_held_out(experiment._problem) else "function_gap"  # as in simulate
     if experiment.measure is not None:  # compare itself sees that a task is an allocation
-        own["measure"] = None if experiment.measure is gradient_spread else experiment.measure
+        place = values if "measure" in experiment._chosen else own
+        place["measure"] = None if experiment.measure is gradient_spread else experiment.measure
     if experiment.topology is not None:
-        own["topology"] = experiment.topology
+        own["topology"] = as_run(experiment.topology)
     if experiment.engine != "auto":
         own["engine"] = experiment.engine
     own["problem"] = experiment.problem
@@ -100,12 +112,13 @@ def _identify(name: str, value: object) -> object:
     with suppress(UsageError):  # a range or a distribution
         if name in UNITS and isinstance(value, str | int | float):
             return UNITS[name](value, name)
-    return value.tolist() if isinstance(value, np.ndarray) else value
+    return comparable(value)
 
 
 def _as_method(experiment: Experiment, over: Collection[str]) -> MethodSpec:
     method = experiment._method
-    given = {name: value for name, value in experiment.hyper.items() if name != "gamma" and name not in over}
+    left_out = {"gamma", *over, *(experiment._chosen - {"lr"})}
+    given = {name: value for name, value in experiment.hyper.items() if name not in left_out}
     values: dict = in_numbers(experiment, given)
     if any(map(np.ndim, values.values())):
         raise UsageError(f"compare needs constant values, and the experiment gives {method.name} a schedule.")
@@ -115,4 +128,4 @@ def _as_method(experiment: Experiment, over: Collection[str]) -> MethodSpec:
     tuned = {setting.name for setting in read_entry((method, unusual)).settings} | {DELAY}
     values = {name: value for name, value in values.items() if name in unusual or name in tuned}
     is_open = experiment.compressor is None or "compressor" in over
-    return method, values if is_open else values | {"compressor": experiment.compressor}
+    return method, values if is_open else values | {"compressor": as_run(experiment.compressor)}
