@@ -181,6 +181,10 @@ class RunClock:
     def seconds_after(self, steps: float) -> float:
         return steps if math.isinf(steps) else float(self.seconds(np.array([steps], float))[0])
 
+    def seconds_by_start(self, steps: float) -> list[float]:
+        """Return the seconds from each start in a trace; none on a constant link."""
+        return self._on_trace.seconds_by_start(_link_of(self._given), AS_RUN, steps) if self._recording else []
+
     def _on_constant_link(self, steps: np.ndarray, **changed: float) -> np.ndarray:
         if self._is_simulated:
             return steps * self._simulated_pace(changed)
@@ -284,6 +288,14 @@ def seconds_of(history: History, network: object) -> np.ndarray:
     if not isinstance(network, Mapping) or history.setup is None:
         raise UsageError("an axis of seconds needs a network: the time of a gradient, the latency and the bandwidth.")
     return RunClock(history.setup, network).seconds(history.steps)
+
+
+def network_in_words(runs: Sequence[tuple[History, object]]) -> str:
+    """Return a caption's sentence on what these runs' networks share; nothing if they have none."""
+    first, *others = (charged_in_words(history, network).strip(" ()").split(", ") for history, network in runs)
+    charged = [part for part in first if all(part in other for other in others)]
+    parts = ", ".join(filter(None, [link_in_words([network for _, network in runs]), *charged]))
+    return f"Simulated network: {parts}." if parts else ""
 
 
 def charged_in_words(history: History, network: object) -> str:

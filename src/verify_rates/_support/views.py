@@ -36,6 +36,7 @@ class _Look(TypedDict, total=False):
     labels, colors : a list for the methods or the legend's entries, in their order; or a dict by their present names.
         A dict of labels may rename any text.  The colors of a map are the name of a colour map.
     title : replaces the title.  An empty one also removes the note under the figure.
+    caption : False removes that note alone.
     """
 
     venue: str
@@ -43,6 +44,7 @@ class _Look(TypedDict, total=False):
     labels: Mapping[str, str] | Sequence[str]
     colors: Mapping[str, ColorType] | Sequence[ColorType]
     title: str
+    caption: bool
 
 
 class _Style(_Look, total=False):
