@@ -21,6 +21,7 @@ from typing import NamedTuple, cast
 from verify_rates._experiment.runs import TRIAL_RATE
 from verify_rates._guarantees.assumptions import ClassOfRun, Refuted, Unmet
 from verify_rates._guarantees.noise_choice import LOW_FLOOR
+from verify_rates._guarantees.proofs.cache import search_once
 from verify_rates._guarantees.proofs.schedules import at_first_step, schedules_of
 from verify_rates._guarantees.rand_k import with_unbiased_class
 from verify_rates._guarantees.run_rate import (
@@ -113,16 +114,17 @@ def tuned_bound(
         forms = forms_to_bound(setup, of_run, measure)
         wants_mean = forms[0] == ("function_gap", Take.LAST) and not last_only
         search = _Search(setup, of_run, forms[0], share, wants_mean, leading_only)
+        may_lower_eta = "eta" in open_names and "eta" in setup.hyper and "mixing" in of_run.arguments
         if schedules:
-            return search.with_schedules(forms, rounds, schedules)
-        if name not in open_names:
-            return search.at_given_rate(forms, rounds)
-        with at_most(ALL_WORK):
-            has_gossip_step = "eta" in setup.hyper and "mixing" in of_run.arguments
-            found = search.tuned(may_lower_eta=has_gossip_step and "eta" in open_names)
-            if not (found.hyper or of_run.convex or len(forms) == 1):
-                found = replace(search, form=forms[1]).tuned(may_lower_eta=False)
-        return found
+            find = partial(search.with_schedules, forms, rounds, schedules)
+        elif name in open_names:
+            find = partial(search.at_best_rate, forms, may_lower_eta=may_lower_eta)
+        else:
+            find = partial(search.at_given_rate, forms, rounds)
+        targets = [search.target, *(replace(search, form=form).target for form in forms[1:])]
+        formulas = {key: str(formula._expression) for key, formula in schedules.items()}
+        switches = [name in open_names, may_lower_eta, wants_mean, leading_only]
+        return search_once(setup, of_run, [forms, targets, rounds, formulas, switches], find)
     except Refuted:
         raise
     except REFUSALS as why:
@@ -262,6 +264,14 @@ class _Search:
         """The same proof holds for less noise, and its part of the floor falls in proportion."""
         is_noise = proved.floor - proved.noise_floor < self.target <= proved.floor
         return Remedy.LARGER_BATCH if is_noise and getattr(self.setup.problem, "batch", None) else Remedy.NONE
+
+    def at_best_rate(self, forms: list[Form], *, may_lower_eta: bool) -> Bounds:
+        found = Bounds({}, None, None, OUT_OF_WORK)
+        with at_most(ALL_WORK):
+            found = self.tuned(may_lower_eta=may_lower_eta)
+            if not (found.hyper or self.of_run.convex or len(forms) == 1):
+                found = replace(self, form=forms[1]).tuned(may_lower_eta=False)
+        return found
 
     def tuned(self, *, may_lower_eta: bool) -> Bounds:
         if divides_by_root(self.setup):

@@ -1,0 +1,91 @@
+"""The cache of bounds saves every solve, and changes no answer."""
+
+from dataclasses import replace
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+
+import verify_rates as vr
+from verify_rates._guarantees.proofs import cache
+from verify_rates._guarantees.tuned_bound import tuned_bound
+from verify_rates.solvers._caching.kept_work import SWITCH
+from verify_rates.solvers.method import Method
+from verify_rates.theory._lyapunov.proof.rate_program import RateProgram
+
+pytestmark = pytest.mark.slow
+SCALE = np.ones(1)
+
+
+class State(NamedTuple):
+    x: vr.Shared
+
+
+class Hyper(NamedTuple):
+    gamma: float
+
+
+def step(s, w, h, t):
+    return State(s.x - float(SCALE[0]) * h.gamma * vr.mean(w, vr.grad(w, s.x)))
+
+
+METHOD = Method("scaled_descent", step, State, Hyper)
+
+
+def theorems(problem="quadratic(n=1, mu=0.5)", share=0.1, rounds=10, **options):
+    run = vr.simulate(METHOD, problem, {"gamma": 0.5}, steps=1, engine="numpy", **options)
+    found = tuned_bound(run.setup, "function_gap", share, rounds=rounds)
+    return [(str(one), one.bound(5)) for one in (found.last, found.averaged)]
+
+
+@pytest.fixture
+def solves(monkeypatch, tmp_path):
+    """Start with an empty cache, and list the solves."""
+    made, solve = [], RateProgram._solved
+    monkeypatch.setenv(SWITCH, "1")
+    monkeypatch.setenv("VERIFY_RATES_CACHE", str(tmp_path))
+    monkeypatch.setattr(RateProgram, "_solved", lambda *given: made.append(1) or solve(*given))
+    return made
+
+
+def test_a_repeat_solves_nothing(solves):
+    first, count = theorems(), len(solves)
+    assert theorems() == first
+    cache._latest.clear()
+    assert theorems() == first and len(solves) == count > 0
+
+
+@pytest.mark.parametrize("change", [{}, {"problem": "quadratic(n=1, mu=0.4)"}, {"share": 1e-6}, {"rounds": 1}], ids=str)
+def test_another_step_or_question_gets_its_own_answer(solves, monkeypatch, change):
+    monkeypatch.setitem(globals(), "SCALE", np.ones(1))
+    theorems()
+    solves.clear()
+    if not change:
+        SCALE[0] = 0.5
+    changed = theorems(**change)
+    assert solves
+    monkeypatch.setenv(SWITCH, "0")
+    assert theorems(**change) == changed
+
+
+def test_the_checker_refuses_a_stored_bound_that_is_too_good(solves, monkeypatch):
+    def write_too_good(store, method, found):
+        write(store, method, found._replace(last=replace(found.last, constant=found.last.constant / 2)))
+
+    write = cache._write
+    monkeypatch.setattr(cache, "_write", write_too_good)
+    first, count = theorems(), len(solves)
+    cache._latest.clear()
+    assert theorems() == first and len(solves) == 2 * count
+
+
+def test_a_damaged_or_unwritable_file_costs_only_time(solves, tmp_path):
+    first, count = theorems(), len(solves)
+    (file,) = (tmp_path / cache.TOPIC).iterdir()
+    file.write_text(file.read_text()[:100])
+    cache._latest.clear()
+    assert theorems() == first
+    file.unlink()
+    file.mkdir()
+    cache._latest.clear()
+    assert theorems() == first and len(solves) == 3 * count
