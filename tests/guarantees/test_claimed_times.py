@@ -32,7 +32,8 @@ def test_a_claim_is_timed_beyond_the_runs_in_every_output(experiment):
 
 
 def test_a_claim_about_one_number_of_steps_is_timed_there(experiment):
-    checked = vr.guarantee(experiment, claim=claim("0.7 * V0", lets={"gamma": "1/sqrt(N)"}))
+    when = ("L <= 2", "mu >= 0.09", "N >= 25")
+    checked = vr.guarantee(experiment, claim=claim("0.7 * V0", lets={"gamma": "1/sqrt(N)"}, when=when))
     assert checked.time_to(0.8)["claimed_steps"] == 25
     assert checked.time_to(0.5)["claimed_steps"] == math.inf
 
