@@ -4,37 +4,75 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Mapping
+import re
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from typing import NamedTuple
 
+import numpy as np
+
+from verify_rates._arguments.spellings import has_values, split_method
 from verify_rates._experiment.record import Experiment
 from verify_rates._pricing.axes import READERS, read_values
 from verify_rates._pricing.number_formats import format_quantity
 from verify_rates._pricing.run_seconds import NETWORK_OPTIONS
 from verify_rates._pricing.values import as_list, as_numbers
+from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import UsageError
+from verify_rates.solvers._learning_rate import with_gamma
 from verify_rates.solvers._specs import option
-from verify_rates.solvers._value_lists import split_list
+from verify_rates.solvers._value_lists import AMOUNT, read_list, read_range, split_list
+from verify_rates.theory._notation import units
 
 MAX_RUNS, MAX_SETTINGS = 16, 144  # settings that differ only in their network share their runs and proofs
-NAMED_BY_TEXTS = ("compressor", "topology", "method", "problem", "size", "compute", "collective")  # these have colons
+NAMED_BY_TEXTS = ("compressor", "topology", "method", "problem", "collective", "trace")  # these have colons
+AMOUNTS: dict[str, Callable[[str | float, str], float]] = {
+    **READERS,
+    "compute": units.seconds,
+    "encode": units.seconds,
+    "size": units.size_bytes,
+}
 
 
 class Setting(NamedTuple):
-    """One combination.  ``values`` are numbers in SI units where they can be, and ``labels`` are as they were typed."""
+    """One combination.  ``values`` are numbers in SI units where they can be, and ``labels`` are as they were typed.
+
+    ``inherited`` names the values that a varied method takes from the experiment.
+    """
 
     experiment: Experiment
     values: dict[str, object]
     labels: dict[str, str]
+    inherited: tuple[str, ...] = ()
 
     @property
     def name(self) -> str:
         return " ".join(self.labels.values())
 
     @property
+    def of_network(self) -> set[str]:
+        """The varied quantities that change no run."""
+        return self.labels.keys() & NETWORK_OPTIONS - set(self.experiment._method.hyper._fields)
+
+    @property
     def name_of_runs(self) -> str:
-        of_network = NETWORK_OPTIONS - set(self.experiment._method.hyper._fields)
-        return " ".join(label for name, label in self.labels.items() if name not in of_network)
+        return " ".join(label for name, label in self.labels.items() if name not in self.of_network)
+
+    def typed(self, name: str) -> str:
+        return self.labels[name].removeprefix(f"{name}=")
+
+    def number(self, name: str) -> float | None:
+        """Return the value of a varied quantity for an axis; None if it is no number."""
+        value = self.values[name]
+        with suppress(UsageError):  # a distribution
+            if name in AMOUNTS and isinstance(value, str):
+                return float(AMOUNTS[name](value, name))
+        return value if isinstance(value, int | float) else None
+
+
+def short_name(name: str) -> str:
+    """Return a setting's name as a table has it, where a method needs no label."""
+    return re.sub(r"(^| )method=", r"\1", name)
 
 
 def read_settings(experiment: Experiment, over: Mapping[str, object]) -> list[Setting]:
@@ -53,19 +91,49 @@ def read_settings(experiment: Experiment, over: Mapping[str, object]) -> list[Se
         labels = dict(zip(lists, combination, strict=True))
         changes = {name: lists[name][label] for name, label in labels.items()}
         values = {name: _as_number(name, value) for name, value in changes.items()}
-        settings.append(Setting(experiment.replace(**changes), values, labels))
+        if isinstance(pair := changes.get("method"), tuple):  # as in `compare`: (my_method, {"H": 4})
+            changes = {**pair[1], **changes, "method": pair[0]}
+        varied = experiment.replace(**changes)
+        inherited = _inherited(experiment, varied, changes) if "method" in changes else ()
+        settings.append(Setting(varied, values, labels, inherited))
     return settings
 
 
-def _labelled_values(name: str, given: object) -> dict[str, object]:
+def _inherited(experiment: Experiment, varied: Experiment, changes: Mapping[str, object]) -> tuple[str, ...]:
+    method = changes["method"]
+    typed = split_method(str(method))[1] if has_values(method) else {}
+    own = with_gamma(varied._method, {**typed, **changes})
+    values = [f"{name} = {value!s:.30}" for name, value in varied.hyper.items() if name not in own]
+    for part, names in (("compressor", {"compressor", "delta"}), ("topology", {"topology"})):
+        if getattr(experiment, part) is not None and getattr(varied, part) is not None and names.isdisjoint(own):
+            values.append(f"the {part} {_name_of(getattr(varied, part))}")
+    return tuple(values)
+
+
+def _listed_values(name: str, given: object) -> list[object]:
     if not isinstance(given, str):
-        values = as_list(given)
-    elif ":" in given and name not in NAMED_BY_TEXTS:
-        values = read_values(name, given) if name in READERS else list(as_numbers(given, name))
-    else:
-        values = split_list(given, name)
+        return [value.item() if isinstance(value, np.generic) else value for value in as_list(given)]
+    parts = split_list(given, name)
+    # A size may have one colon, as in 125M:fp32.
+    is_range = len(parts) == 1 and given.count(":") > (name == "size") and name not in NAMED_BY_TEXTS
+    if name not in AMOUNTS:
+        return list(as_numbers(given, name)) if is_range else list(parts)
+
+    def read(part: str) -> float:
+        return AMOUNTS[name](part, name)
+
+    if is_range and name in READERS:
+        return list(read_values(name, given))
+    if is_range and "(" not in given:
+        return [format_amount(name, value).replace(" ", "") for value in read_range(given, name, read)]
+    if all(AMOUNT.fullmatch(part) and ":" not in part for part in parts) and any(part[-1].isdigit() for part in parts):
+        read_list(given, name, read)  # it refuses a forgotten unit, as in 10|100ms
+    return list(parts)
+
+
+def _labelled_values(name: str, given: object) -> dict[str, object]:
     labelled: dict[str, object] = {}
-    for value in values:
+    for value in _listed_values(name, given):
         label = _label(name, value)
         value = option(value) if isinstance(value, str) else value
         if label in labelled and labelled[label] != value:
@@ -76,10 +144,26 @@ def _labelled_values(name: str, given: object) -> dict[str, object]:
 
 def _label(name: str, value: object) -> str:
     if name == "compressor":
-        return str(value)
+        return _name_of(value) if isinstance(value, type) else str(value)
     if isinstance(value, int | float):
         return f"{name}={format_quantity(name, value).replace(' ', '') if name in READERS else format(value, 'g')}"
-    return f"{name}={getattr(value, 'name', value)}"
+    if name == "method" and isinstance(value, tuple):
+        if len(value) != 2 or not isinstance(value[1], Mapping):
+            raise UsageError("write a method with its values as 'local_sgd(H=4)', or as (my_method, {'H': 4}).")
+        values = ", ".join(f"{key}={number}" for key, number in value[1].items())
+        return f"method={_name_of(value[0])}({values})"
+    return f"{name}={_name_of(value)}"
+
+
+def _name_of(part: object) -> str:
+    return str(getattr(part, "name", part))
+
+
+def format_amount(name: str, value: float) -> str:
+    """Write one of the ``AMOUNTS`` with three digits and its unit."""
+    if name == "size":
+        return units.with_prefix(round_to_digits(value, 3), "B")
+    return format_quantity(name if name in READERS else "latency", value)
 
 
 def _as_number(name: str, value: object) -> object:

@@ -2,7 +2,7 @@
 
 ``grid`` turns an experiment into its settings.  For each, ``choices`` fills in what is open, by the bounds of
 ``tuned_bound``.  The runs follow, ``curves`` sets the bounds beside them, and ``verdict`` judges them.  ``timing`` and
-``report`` read the result.
+``report`` read the result, and ``sweep`` that of several settings.  Their tuned runs are made only then.
 """
 
 from __future__ import annotations
@@ -14,18 +14,25 @@ from typing import overload
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import clock_of_runs, experiment_of, first_step, report_progress, run, setup_of
-from verify_rates._guarantees.choices import choose_settings, require_choosable
+from verify_rates._guarantees.choices import USUAL_STEPS, choose_settings, require_choosable
 from verify_rates._guarantees.claim_bounds import read_claim, require_comparable
 from verify_rates._guarantees.curves import find_guarantee, in_one_quantity
 from verify_rates._guarantees.defaults import remark_on_defaults
-from verify_rates._guarantees.grid import Setting, read_settings
+from verify_rates._guarantees.grid import Setting, read_settings, short_name
 from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.run_budget import affordable_steps
 from verify_rates._guarantees.tuned_bound import Bounds
 from verify_rates._pricing.run_seconds import with_defaults
 from verify_rates._support.progress import best, doing, shown
-from verify_rates.errors import found
+from verify_rates._tuning.pending import PendingTuning
+from verify_rates._tuning.tuned_runs import TuningQuestion
+from verify_rates._work.fingerprints import names_in
+from verify_rates._work.process_pool import Pool
+from verify_rates.errors import UsageError, found, whole
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory.claims import Claim
+
+RUNS_OF_A_TUNING = 16  # its search costs about so many single runs of its greatest length
 
 
 @overload
@@ -37,6 +44,9 @@ def guarantee(
     worst_cases: Sequence[int] = (),
     covered_run: bool = True,
     take: str | None = None,
+    tune: bool | None = None,
+    jobs: int | None = None,
+    scheduler: str | None = None,
 ) -> Guarantee: ...
 @overload
 def guarantee(
@@ -47,6 +57,9 @@ def guarantee(
     worst_cases: Sequence[int] = (),
     covered_run: bool = True,
     take: str | None = None,
+    tune: bool | None = None,
+    jobs: int | None = None,
+    scheduler: str | None = None,
 ) -> Guarantees: ...
 def guarantee(
     history: History | Experiment,
@@ -56,6 +69,9 @@ def guarantee(
     worst_cases: Sequence[int] = (),
     covered_run: bool = True,
     take: str | None = None,
+    tune: bool | None = None,
+    jobs: int | None = None,
+    scheduler: str | None = None,
 ) -> Guarantee | Guarantees:
     """Check runs against a bound that is proved at their own constants, and time both.
 
@@ -73,21 +89,27 @@ def guarantee(
     ----------
     history : an :class:`verify_rates.Experiment`, or the result of :func:`verify_rates.simulate`.  If an experiment
         has no learning rate or no steps, they are chosen so that the bound reaches its target.
-    over : check every combination of these values, as ``{"tau": [0, 4], "latency": "10ms:1s:3"}``.  Another network
-        needs no new run or proof.  After Ctrl-C, the finished settings are returned.
+    over : check every combination of these values, as ``{"tau": [0, 4], "latency": "10ms:1s:3"}`` or
+        ``{"method": ["sgd", "local_sgd(H=4)"]}``.  Another network needs no new run, proof or tuning.  After Ctrl-C,
+        the finished settings are returned.
     claim : a claim, its id, a theorem from ``formula()``, or the file of its certificate.  The runs are held against
         that too.  It chooses the measure, and the learning rate and the steps unless you have given them.
     worst_cases : numbers of steps at which the exact worst case is found.  With noise, more than 8 can take minutes.
     covered_run : False keeps ``covered`` and ``plot()`` from making runs at another learning rate.
     take : "last" leaves the weighted mean out, so that a learning rate is chosen for the last iterate.
+    tune : whether an open learning rate is also tuned by runs, as in :func:`verify_rates.compare`.  By default it is,
+        if the settings differ in more than their network.  That happens when the times are first read, and has no
+        part in the verdict.
+    jobs, scheduler : the processes, or the dask cluster, that share the settings.  By default only a long sweep
+        starts processes.
 
     Returns
     -------
     A ``Guarantee``, whose ``verdict`` is "passed", "contradicted" or "inconclusive".  At the ``steps``, it has the
     ``mean`` of the runs and the ``bound``, and ``rate`` is the proved inequality.  ``averaged`` has the same for the
     weighted mean.  It also has ``plot()``, ``time_to()`` and the complete ``experiment``.
-    With ``over``, a mapping from each setting's name to its guarantee, with one ``verdict``, ``to_frame()`` and
-    ``plot(x="latency")``.
+    With ``over``, it returns ``Guarantees``, a mapping from each setting's name to its guarantee.  That prints the
+    winners, and has one ``verdict``, ``to_frame()``, ``to_csv()``, ``plot(x="latency")`` and ``caption()``.
 
     Examples
     --------
@@ -97,11 +119,19 @@ def guarantee(
     >>> checked.verdict, round(checked.rate.factor, 4)
     ('passed', 0.9025)
     """
+    if tune not in (None, True, False):
+        raise UsageError(f"tune is True, False or None, not {tune!r:.40}.")
     job = Job(
-        read_claim(claim), worst_cases, bool(covered_run), take is not None and bool(found(take, ["last"], "take"))
+        read_claim(claim),
+        worst_cases,
+        bool(covered_run),
+        last_only=take is not None and bool(found(take, ["last"], "take")),
+        jobs=None if jobs is None else whole(jobs, "jobs"),
+        tune=tune,
+        scheduler=scheduler,
     )
     with shown("guarantee"):
-        if over is None and not isinstance(history, Experiment):
+        if over is None and not tune and not isinstance(history, Experiment):
             return job.check_runs(history)
         experiment = history if isinstance(history, Experiment) else experiment_of(history)
         answers = job.check_settings(read_settings(experiment, {} if over is None else over))
@@ -120,6 +150,8 @@ class Job:
     last_only: bool
     jobs: int | None = None
     on_expectation: Callable[[Guarantee], None] | None = None
+    tune: bool | None = None
+    scheduler: str | None = None
 
     def check_runs(self, history: History, known: Bounds | None = None) -> Guarantee:
         doing("proving a rate")
@@ -132,22 +164,60 @@ class Job:
         """Check each setting.  An interrupt loses none that is finished."""
         for setting in settings:
             self._refuse_mistakes(setting.experiment)
-        by_runs: dict[str, Guarantee] = {}
-        try:
-            for setting in settings:
-                if setting.name_of_runs not in by_runs:
-                    by_runs[setting.name_of_runs] = self._check(setting.experiment, setting.name_of_runs)
-        except KeyboardInterrupt:
-            if not by_runs:
-                raise
-        finished = [one for one in settings if one.name_of_runs in by_runs]
+        asked: dict[str, Experiment] = {}
+        for setting in settings:
+            asked.setdefault(setting.name_of_runs, setting.experiment)
+        parts = (part for one in asked.values() for part in (one.compressor, one.topology))
+        pool = Pool(self.jobs, self.scheduler, names_in(*parts))
+        by_runs = self._check_all(asked, pool)
         shown_runs = in_one_quantity(by_runs)
-        return Guarantees(
-            {one.name: _on_network(by_runs[one.name_of_runs], one.experiment) for one in finished},
-            {one.name: _on_network(shown_runs[one.name_of_runs], one.experiment) for one in finished},
-            {one.name: one for one in finished},
-            tuple(one.name for one in settings if one.name_of_runs not in by_runs),
-        )
+        tunings = self._plan_tunings(asked, shown_runs) if len(by_runs) == len(asked) else {}
+        finished = {one.name: one for one in settings if one.name_of_runs in by_runs}
+
+        def for_each_setting(answers: Mapping[str, Guarantee]) -> dict[str, Guarantee]:
+            return {
+                name: _on_network(answers[one.name_of_runs], one.experiment)._with_tuning(tunings.get(one.name_of_runs))
+                for name, one in finished.items()
+            }
+
+        unfinished = tuple(one.name for one in settings if one.name not in finished)
+        return Guarantees(for_each_setting(by_runs), for_each_setting(shown_runs), finished, unfinished, pool)
+
+    def _check_all(self, asked: Mapping[str, Experiment], pool: Pool) -> dict[str, Guarantee]:
+        # Processes that share the settings take one thread each.
+        job = replace(self, jobs=1) if self.scheduler or (self.jobs and len(asked) > 1) else self
+        done = {}
+        try:
+            for index, answer in pool.map(job._check_named, list(asked.items())):
+                done[index] = answer  # noqa: PERF403 (an interrupt must leave the earlier ones)
+        except KeyboardInterrupt:
+            if not done:
+                raise
+        return {name: done[index] for index, name in enumerate(asked) if index in done}
+
+    def _check_named(self, named: tuple[str, Experiment]) -> Guarantee:
+        name, asked = named
+        return self._check(asked, short_name(name))
+
+    def _plan_tunings(
+        self, asked: Mapping[str, Experiment], shown_runs: Mapping[str, Guarantee]
+    ) -> dict[str, PendingTuning]:
+        """Say for which measure, and within which limit, each setting is to be tuned.  Nothing runs yet."""
+        if not (len(asked) > 1 if self.tune is None else self.tune):
+            return {}
+        tunings = {}
+        for name, answer in shown_runs.items():
+            given = {key: value for key, value in asked[name].hyper.items() if key not in asked[name]._chosen}
+            max_steps = affordable_steps(answer.history, every_step=False) // RUNS_OF_A_TUNING
+            question = TuningQuestion(
+                replace(asked[name], hyper=given),
+                setup_of(answer.history),
+                answer._timed_measure,
+                max(max_steps, USUAL_STEPS),
+            )
+            tunings[name] = PendingTuning(question)
+        has_open_rate = any(tuning.question.asked._open_rate for tuning in tunings.values())
+        return tunings if self.tune or has_open_rate else {}
 
     def _refuse_mistakes(self, experiment: Experiment) -> None:
         """A typo in the last setting should not wait for the proofs of the others."""
@@ -165,9 +235,11 @@ class Job:
         history = run(chosen.experiment, jobs=self.jobs, progress=report_progress)
         answer = self.check_runs(history, chosen.bounds)
         choices = f"Chosen for {name or 'you'}: {'; '.join(chosen.reasons)}." if chosen.reasons else ""
+        on_defaults = tuple(remark_on_defaults(asked, setup_of(history)))
         return replace(
             answer,
-            notes=(*answer.notes, *remark_on_defaults(asked, setup_of(history))),
+            notes=(*answer.notes, *on_defaults),
+            _on_defaults=on_defaults,
             _choices=choices,
             _may_run_covered=self.may_run_covered and not asked._open_rate,  # that search has been made
         )

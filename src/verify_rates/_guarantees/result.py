@@ -5,8 +5,9 @@ from __future__ import annotations
 import importlib
 import math
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import cached_property
+from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple, Unpack, cast
 
 import numpy as np
@@ -15,11 +16,13 @@ from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import experiment_of
 from verify_rates._experiment.times import Times, first_error, share_of
 from verify_rates._guarantees.claim_bounds import ProvedClaim
-from verify_rates._guarantees.grid import Setting
+from verify_rates._guarantees.grid import Setting, short_name
 from verify_rates._guarantees.tuned_bound import MEAN_MUST_GAIN
 from verify_rates._guarantees.verdict import NO_BOUND, Finding, Verdict, name_runs
 from verify_rates._support import views
 from verify_rates._support.plain_data import Plain, plain
+from verify_rates._tuning.pending import PendingTuning, finish_tunings
+from verify_rates._work.process_pool import Pool
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._notation.result_base import Told
@@ -79,6 +82,8 @@ class Guarantee(Told):
     _like: Rate | None = None  # runs without a rate are averaged as this one of another setting
     _given: History | None = None  # the runs with the records that were asked for
     _choices: str = ""
+    _on_defaults: tuple[str, ...] = ()  # the notes on defaults that switch the method's idea off
+    _tuning: PendingTuning | None = None
     _last_only: bool = False
     _tested_claim: Claim | None = None  # None if a claim is only drawn
     _memory: dict[object, object] = field(default_factory=dict, compare=False)  # of ``Timing``, for all networks
@@ -92,6 +97,18 @@ class Guarantee(Told):
     def experiment(self) -> Experiment:
         """What was run, with all that was chosen."""
         return experiment_of(self.history)
+
+    @property
+    def tuned(self) -> Experiment | None:
+        """The experiment that repeats the tuned runs; None if nothing was tuned, or if they miss the target."""
+        return self._tuning.experiment_like(self.experiment) if self._tuning else None
+
+    def _with_tuning(self, tuning: PendingTuning | None) -> Guarantee:
+        return replace(self, _tuning=tuning, averaged=self.averaged and self.averaged._with_tuning(tuning))
+
+    @property
+    def _timed_measure(self) -> str:
+        return self.measure or next(iter(self.history.values))
 
     @property
     def ok(self) -> bool:
@@ -164,6 +181,8 @@ class Guarantee(Told):
         ``proved_steps``, ``simulated_seconds`` and ``proved_seconds``; asynchronous workers get no proved seconds.
         If no bound reaches the target, a quadratic model may add ``predicted_steps``, ``predicted_seconds`` and
         ``predicted_largest_rate``.  A claim or theorem that was tested adds ``claimed_steps`` and ``claimed_seconds``.
+        An exact expectation adds ``expected_steps`` and ``expected_seconds``.  Tuned runs add ``tuned_steps`` and
+        ``tuned_seconds``, for the target and the measure for which they were tuned.
         """
         return cast(Times, views._derived("_guarantees", "_TIMES", self, target, network))
 
@@ -214,9 +233,11 @@ class Guarantees(Mapping[str, Guarantee], Plain):
     _shown: dict[str, Guarantee]  # their bounds on one quantity, for a table or a figure
     _settings: dict[str, Setting]
     _unfinished: tuple[str, ...] = ()
+    _pool: Pool = field(default_factory=Pool)
 
     def __getitem__(self, name: str) -> Guarantee:
-        return self._answers[name]
+        in_full = {short_name(key): key for key in self._answers}
+        return self._answers[in_full.get(name, name)]
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._answers)
@@ -232,13 +253,35 @@ class Guarantees(Mapping[str, Guarantee], Plain):
             return Verdict.CONTRADICTED
         return Verdict.PASSED if verdicts == {Verdict.PASSED} and not self._unfinished else Verdict.INCONCLUSIVE
 
+    def _finish_tunings(self) -> None:
+        finish_tunings((one._tuning for one in self.values() if one._tuning), self._pool)
+
+    def _without_tunings(self) -> Guarantees:
+        answers, shown = (
+            {name: one._with_tuning(None) for name, one in group.items()} for group in (self._answers, self._shown)
+        )
+        return replace(self, _answers=answers, _shown=shown)
+
     def plot(self, path: str | None = None, *, x: str | None = None, **style: Unpack[views._Style]) -> Figure:
         """Draw the runs solid, and their bounds dashed.
 
-        If ``x`` names a quantity that was varied, such as "latency", the figure has the times to the target.  With
-        "steps", "rounds", "bits" or "seconds", it has the errors.
+        If ``x`` names a quantity that was varied, such as "latency", the figure has the times to the target, and its
+        runs are the tuned ones.  With "steps", "rounds", "bits" or "seconds", it has the errors of the runs under the
+        bounds.  ``caption=False`` leaves the caption out, and so does a given ``ax``.
         """
         return views.figure(self, path, x=x, style=style)
+
+    def caption(self, x: str | None = None) -> str:
+        """The caption of the figure with this ``x``, as plain text.  By default, it is that of a figure of times."""
+        return str(views._derived("_guarantees", "_CAPTIONS", self, x))
+
+    def details(self) -> str:
+        """The answer with all its remarks: the task, what was chosen, and the price of a step."""
+        return str(views._derived("_guarantees", "_DETAILS", self))
+
+    def to_csv(self, path: str | Path) -> Path:
+        """Write the rows of :meth:`to_frame`.  This needs no pandas."""
+        return cast(Path, views._derived("_guarantees", "_FILES", self, path))
 
     def to_frame(self) -> object:
         """A DataFrame with each setting's values, verdict and times; without pandas, a list of dicts."""

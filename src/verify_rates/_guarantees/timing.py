@@ -1,4 +1,4 @@
-"""The simulated, predicted, proved and claimed times of a guarantee.  Their steps serve every network."""
+"""The tuned, simulated, predicted, proved and claimed times of a guarantee.  Their steps serve every network."""
 
 from __future__ import annotations
 
@@ -18,19 +18,21 @@ from verify_rates._experiment.times import (
     first_error,
     log_warnings,
     share_of,
+    steps_per_round,
     steps_to,
 )
 from verify_rates._guarantees.bounded_errors import errors_of, running_means
 from verify_rates._guarantees.claim_bounds import claimed_steps
-from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.run_budget import affordable_steps
 from verify_rates._support.lazy_imports import later
-from verify_rates.solvers._engine.history import History, accurate_from
+from verify_rates._tuning.tuned_runs import TunedRuns
+from verify_rates.solvers._engine.history import accurate_from
 
 with later():
     from verify_rates._guarantees.prediction import Prediction, predict
 
-KINDS = ("simulated", "predicted", "proved", "claimed")
+KINDS = ("simulated", "expected", "predicted", "proved", "claimed")
 Value = TypeVar("Value")
 
 
@@ -41,7 +43,7 @@ class Timing:
         self.answer = answer
         self.share = share_of(answer.history, share)
         self.clock = clock_of_runs(answer.history, network)
-        self.measure = answer.measure or next(iter(answer.history.values))
+        self.measure = answer._timed_measure
         self.target = self.share * first_error(answer.history, self.measure)
 
     def _once(self, what: str, compute: Callable[[], Value]) -> Value:
@@ -54,12 +56,37 @@ class Timing:
     def steps(self) -> dict[str, float]:
         """The steps from which the runs' mean and the bound stay at the target; inf if they do not."""
         steps = {"simulated": self._once("runs", self._simulated_steps)}
+        if (errors := self.answer._memory.get(("expectation", self.measure))) is not None:
+            steps["expected"] = self._expected_steps(cast(np.ndarray, errors))
         if self.prediction:
             steps["predicted"] = self.prediction.steps
         steps["proved"] = self._proved_steps
         if self.answer._tested_claim:
             steps["claimed"] = self._once("claim", self._claimed_steps)
         return steps
+
+    @property
+    def kinds(self) -> list[str]:
+        """The kinds of ``steps`` that a text shows.  An exact time takes the place of a predicted one."""
+        is_exact = self.steps.get("expected", math.inf) < math.inf
+        return [kind for kind in self.steps if kind != ("predicted" if is_exact else "expected")]
+
+    @property
+    def tuned(self) -> TunedRuns | None:
+        """The tuned runs, if they are about this error and this target.  The first call makes them."""
+        tuning = self.answer._tuning
+        if tuning and (tuning.question.measure, tuning.question.asked.target) == (self.measure, self.share):
+            return tuning.runs
+        return None
+
+    def _expected_steps(self, errors: np.ndarray) -> float:
+        """``errors`` has the exact expectation after every step."""
+        every_step = np.arange(len(errors))
+        if self.answer.running_mean:
+            return self._steps_of_mean(errors, every_step, len(errors) - 1)
+        ends = every_step[:: steps_per_round(setup_of(self.answer.history))]
+        record = accurate_from(errors[ends], self.target)
+        return int(ends[record]) if record < len(ends) else math.inf
 
     def _claimed_steps(self) -> float:
         answer = self.answer
@@ -85,22 +112,23 @@ class Timing:
         answer, history = self.answer, self.answer.history
         if not answer.running_mean:
             return steps_to(history, self.measure, self.target)
-        reached = self._steps_of_mean(history, int(answer.steps[-1]))
+        reached = self._steps_of_mean(history.values[self.measure].mean(axis=0), history.steps, int(answer.steps[-1]))
         if reached < math.inf or not history.setup or "steps" not in answer.experiment._chosen:
             return reached
         # The steps may have been chosen for the last iterate, behind which a mean lags.
         if answer.steps[-1] < self._proved_steps <= affordable_steps(history, every_step=True) / len(answer.runs):
             last = int(self._proved_steps)
-            return self._steps_of_mean(errors_of(history, self.measure, answer.rate, last)[0], last)
+            longer, *_ = errors_of(history, self.measure, answer.rate, last)
+            return self._steps_of_mean(longer.values[self.measure].mean(axis=0), longer.steps, last)
         return reached
 
-    def _steps_of_mean(self, history: History, last: int) -> float:
+    def _steps_of_mean(self, errors: np.ndarray, recorded: np.ndarray, last: int) -> float:
         rate = self.answer.rate or self.answer._like
         assert rate is not None
         period = min(last, rate.steps_per_round)
         rounds = np.geomspace(1, last // period, EXACT_ROUNDS).round().astype(int)
         steps = period * np.union1d(rounds, 1 + np.arange(min(last // period, EXACT_ROUNDS)))
-        (means,) = running_means(history.values[self.measure].mean(axis=0)[None], history.steps, steps, rate)
+        (means,) = running_means(errors[None], recorded, steps, rate)
         record = accurate_from(means, self.target)
         return int(steps[record]) if record < len(steps) else math.inf
 
@@ -108,6 +136,23 @@ class Timing:
         if self.clock is None or (kind != "simulated" and self.clock.is_asynchronous):
             return None
         return self.clock.seconds_after(self.steps[kind])
+
+    def duration(self, steps: float) -> float:
+        """Return the seconds of these steps, or without a network the steps themselves."""
+        return self.clock.seconds_after(steps) if self.clock and math.isfinite(steps) else steps
+
+    @property
+    def tuned_times(self) -> Times:
+        if self.tuned is None:
+            return {}
+        seconds = self.duration(self.tuned.steps) if self.clock else None
+        return {"tuned_steps": self.tuned.steps, "tuned_seconds": seconds}
+
+    @property
+    def tuned_time(self) -> str:
+        if self.tuned is None or not math.isfinite(self.tuned.steps):
+            return "no time"
+        return describe_time(self.tuned.steps, self.tuned_times["tuned_seconds"], self.answer.history)
 
     @property
     def longest(self) -> float:
@@ -117,7 +162,7 @@ class Timing:
     @property
     def times(self) -> Times:
         times: Times = {f"{kind}_steps": steps for kind, steps in self.steps.items()}
-        times |= {f"{kind}_seconds": self.seconds(kind) for kind in self.steps}
+        times |= {f"{kind}_seconds": self.seconds(kind) for kind in self.steps} | self.tuned_times
         return times | ({"predicted_largest_rate": self.prediction.largest_rate} if self.prediction else {})
 
     def goal(self, *, is_weighted: bool | None = None) -> str:
@@ -133,7 +178,7 @@ class Timing:
 
     @property
     def in_words(self) -> str:
-        return ", ".join(f"{self.time(kind)} {kind}" for kind in self.steps)
+        return ", ".join(f"{self.time(kind)} {kind}" for kind in self.kinds)
 
 
 def times_to_target(answer: Guarantee, target: object, network: Mapping[str, object] | None) -> Times:
@@ -141,16 +186,3 @@ def times_to_target(answer: Guarantee, target: object, network: Mapping[str, obj
     timing = Timing(answer, target, network)
     log_warnings(timing.clock, timing.longest)
     return timing.times
-
-
-def rows_of(answers: Guarantees) -> list[dict[str, object]]:
-    """Return the rows of ``Guarantees.to_frame``.  They have the times that the text shows."""
-    rows = []
-    for name, shown in answers._shown.items():
-        timing, hyper = Timing(shown), shown.history.settings["hyper"]
-        rate = {key: hyper[key] for key in ("gamma", "lr") if key in hyper}
-        quantity = {"measure": timing.measure, "running_mean": shown.running_mean}
-        rows.append(
-            rate | answers._settings[name].values | {"verdict": str(answers[name].verdict)} | quantity | timing.times
-        )
-    return rows

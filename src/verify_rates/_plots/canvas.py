@@ -11,6 +11,7 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from contextvars import ContextVar
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple, cast
 
@@ -20,11 +21,12 @@ from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.colors import Colormap, to_rgb
 from matplotlib.figure import Figure
+from matplotlib.text import Text
 from matplotlib.typing import ColorType
 
 from verify_rates._plots import style_overrides, venue_styles
 from verify_rates._support.folders import without_folders
-from verify_rates._support.plain_data import plain
+from verify_rates._support.plain_data import no_formula, plain
 from verify_rates._support.views import _Style
 from verify_rates.errors import UsageError, found
 
@@ -46,6 +48,12 @@ class _Drawing(NamedTuple):
     earlier: Sequence[Artist]
 
 
+@dataclass
+class _Caption:
+    text: str = ""
+    drawn: Text | None = None
+
+
 _drawing: ContextVar[_Drawing] = ContextVar("drawing")
 
 
@@ -64,6 +72,8 @@ def styled(given: Mapping[str, object]) -> Iterator[None]:
         raise UsageError(f"ax must be one Axes of matplotlib, not a {type(axes).__name__}.")
     if axes is not None and "width" in named:
         raise UsageError("the figure of the given axes has its width already; leave out ax or width.")
+    if not isinstance(named.get("caption", True), bool):
+        raise UsageError("caption is True or False; write your own one in your paper.")
     if "title" in named:
         venue_styles.check_label(str(named["title"]))
     earlier = [*axes.lines, *axes.collections, *axes.patches] if axes else []
@@ -164,12 +174,32 @@ def finish(figure: Figure, series: Sequence[str] = ()) -> None:
         style_overrides.recolour(_new_artists(figure), options["colors"], series)
     if "labels" in options:
         style_overrides.relabel(_new_artists(figure), options["labels"], series)
+    caption = vars(figure).get("_caption", _Caption())
     if "title" in options:
         _set_title(figure, options["title"])
+    is_wanted = options.get("caption", options.get("title") != "")
+    if "ax" not in options and not is_wanted and figure.get_supxlabel():
+        figure.supxlabel("", in_layout=False)
+    # A user's own figure gets no caption, but one of ours keeps its caption true when curves are added.
+    if caption.drawn or (caption.text and is_wanted and "ax" not in options):
+        _draw_caption(figure, caption, caption.text if is_wanted else "")
     if "ax" not in options and is_for_paper():
         style_overrides.fit_texts(figure)
         if len(figure.axes) == 1:
             style_overrides.make_room_for_legend(figure.axes[0])
+
+
+def set_caption(figure: Figure, text: str) -> None:
+    """Note the plain text that ``finish`` writes under the figure."""
+    vars(figure).setdefault("_caption", _Caption()).text = text
+
+
+def _draw_caption(figure: Figure, caption: _Caption, text: str) -> None:
+    """The figure grows by the caption's height, so the panel keeps its own."""
+    before = caption.drawn.get_window_extent().height if caption.drawn else 0
+    caption.drawn = figure.supxlabel(no_formula(text), x=0.02, ha="left", fontsize="small")
+    style_overrides.break_lines(caption.drawn, style_overrides.ROOM_OF_FIGURE * figure.bbox.width)
+    figure.set_figheight(figure.get_figheight() + (caption.drawn.get_window_extent().height - before) / figure.dpi)
 
 
 def _new_artists(figure: Figure) -> list[Artist]:

@@ -164,11 +164,11 @@ def fit_texts(figure: Figure) -> None:
         place = axes.get_subplotspec()
         room = ROOM_OF_PANEL * figure.bbox.width / (place.get_geometry()[1] if place else 1)
         rooms |= dict.fromkeys([axes.title, axes.xaxis.label], room)
-    added = sum(_break_lines(text, room) for text, room in rooms.items())
+    added = sum(break_lines(text, room) for text, room in rooms.items())
     figure.set_figheight(figure.get_figheight() + added / figure.dpi)
 
 
-def _break_lines(text: Text, room: float) -> float:
+def break_lines(text: Text, room: float) -> float:
     """Return by how many pixels the text has grown in height.  A formula stays on one line."""
     before = text.get_window_extent()
     whole = re.sub(r"(?<!\\)\$.*?\$", lambda formula: formula[0].replace(" ", "\0"), text.get_text())

@@ -82,6 +82,8 @@ class Predictor:
             return f"{entrant.entry.title} has no prediction, since the model knows no arrivals of a time line"
         if has_weights(entrant.task.problem):
             return "The prediction needs equal workers, and these have weights"
+        if entrant.task.x0 or "delays" in entrant.plan.runs:
+            return "The prediction needs the problem's own start, and a fixed delay"
         if entrant.plan.schedule != CONSTANT:
             return "A learning rate with a schedule has no prediction"
         # The choice nearest to plain SGD shows whether the model can follow the method's step at all.

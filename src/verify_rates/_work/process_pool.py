@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
+import os
+import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from dataclasses import dataclass
 from functools import partial
 from typing import TypeVar, cast
 
+from verify_rates._support.lazy_imports import later
 from verify_rates._work.fingerprints import loaded_files
 from verify_rates.checks._processes import KILLED, side_by_side
 from verify_rates.checks._processes import tell as tell
 from verify_rates.errors import UsageError
 
+with later():
+    from joblib import cpu_count
+
+WORTH_PROCESSES = 30  # seconds of work that is left; a new process needs several for its imports and its data
 Item = TypeVar("Item")
 Answer = TypeVar("Answer")
 
@@ -35,6 +43,35 @@ def shared_out(
         if answer is None and if_killed is None:
             raise UsageError(f"a part of the work has failed: {KILLED}.")
         yield number, cast(Answer, if_killed if answer is None else answer)
+
+
+@dataclass(frozen=True)
+class Pool:
+    """Where pieces of work of an unknown size are done.  The fields are arguments of ``shared_out``.
+
+    Without ``jobs`` they begin in this process, and the rest goes to all cores once that promises to pay.  The clock
+    decides only where a piece is done, and never its answer.
+    """
+
+    jobs: int | None = None
+    scheduler: str | None = None
+    names: frozenset[str] = frozenset()
+
+    def map(self, work: Callable[[Item], Answer], items: Sequence[Item]) -> Iterator[tuple[int, Answer]]:
+        """Yield the number of each item with its answer, as they finish."""
+        seconds: list[float] = []
+        for done, item in enumerate(items):
+            left = len(items) - done
+            pays = left * min(seconds, default=0) > WORTH_PROCESSES
+            jobs = min(left, self.jobs or (cpu_count() if pays else 1))
+            if jobs > 1 or self.scheduler:
+                files = sorted(filter(os.path.isfile, self.names))
+                for number, answer in shared_out(work, items[done:], jobs, self.scheduler, files, self.names):
+                    yield done + number, answer
+                return
+            began = time.process_time()
+            yield done, work(item)
+            seconds.append(time.process_time() - began)
 
 
 def _on_item(work: Callable[[Item], Answer], numbered: tuple[int, Item]) -> Answer:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Collection
 from contextlib import nullcontext
@@ -13,21 +14,26 @@ from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
-from verify_rates._guarantees.grid import Setting
+from verify_rates._experiment.record import LEARNING_RATES
+from verify_rates._experiment.times import describe_goal
+from verify_rates._guarantees.grid import AMOUNTS, Setting, format_amount, short_name
 from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.sweep.rows import learning_rate_of
+from verify_rates._guarantees.sweep.winners import timings_of, was_tuned
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._plots import canvas, figures, shared_axes
-from verify_rates._plots.history import SIZE, X_LABELS, check_format, guarantees_figure, name_network
-from verify_rates._pricing.axes import READERS
-from verify_rates._pricing.number_formats import format_quantity
-from verify_rates._pricing.run_seconds import charged_in_words
+from verify_rates._plots.history import SIZE, X_LABELS, check_format, guarantees_figure
+from verify_rates._pricing.number_formats import format_range
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import UsageError, found
 
 AXES = {"delta": r"compression ratio $\delta$", "tau": r"delay $\tau$", "H": "local steps $H$", "lr": "learning rate"}
-LINES = {"simulated": ("-", "o"), "proved": ("--", "^"), "claimed": (":", "s")}  # the style and the marker
+# The style and the marker of each kind of time.
+LINES = {"tuned": ("-", "o"), "simulated": ("-", "o"), "proved": ("--", "^"), "claimed": (":", "s")}
+UNTUNED = ("-.", "x")  # of a setting that the tuner cannot take, beside tuned ones
 MOST_TICKS = 7
+TICK_WIDTH = 0.85  # inches, of a label with a unit
 
 
 def choose_axis(x: str | None, settings: Collection[Setting]) -> str:
@@ -45,7 +51,7 @@ def _name_of_curve(setting: Setting, x: str) -> str:
     return ", ".join(
         shared_axes.describe_value(name, value)
         if name in ("tau", "beta", "H") and isinstance(value, int | float)
-        else no_formula(setting.labels[name])
+        else no_formula(short_name(setting.labels[name]))
         for name, value in setting.values.items()
         if name != x
     )
@@ -55,71 +61,112 @@ def settings_figure(answers: Guarantees, path: str | Path | None = None, *, x: s
     check_format(path)
     x = choose_axis(x, answers._settings.values())
     if x in X_LABELS:
-        return guarantees_figure(list(answers._shown.values()), None, path, x, [None] * len(answers))
+        caption = answers.caption(x) if len(answers) > 1 else ""
+        return guarantees_figure(list(answers._shown.values()), None, path, x, [None] * len(answers), caption)
+    timings = timings_of(answers)
     with nullcontext() if "ax" in canvas.style() else figures.context(canvas.settings("neurips")):
         figure, axes = canvas.new_axes(*SIZE)
-        timings = {name: Timing(shown) for name, shown in answers._shown.items()}
         names = _draw_times(axes, answers, timings, x)
         about = {
             name: timing.answer.history.settings | timing.times | {"network": timing.clock and timing.clock.to_dict()}
             for name, timing in timings.items()
         }
+        canvas.set_caption(figure, answers.caption(x))
         canvas.save(figure, path, {"runs": about}, names)
     return figure
 
 
 def _draw_times(axes: Axes, answers: Guarantees, timings: dict[str, Timing], x: str) -> list[str]:
     """Draw the curves, and return their names."""
+    is_tuned = any(map(was_tuned, timings.values()))
     is_weighted = any(timing.answer._is_weighted for timing in timings.values())
-    goal, *others = dict.fromkeys(timing.goal(is_weighted=is_weighted) for timing in timings.values())
+    goals = {
+        name: describe_goal(one.measure, one.share) if is_tuned else one.goal(is_weighted=is_weighted)
+        for name, one in timings.items()
+    }
+    goal, *others = dict.fromkeys(goals.values())
     unit = "seconds" if all(timing.clock for timing in timings.values()) else "steps"
     places = _place_settings(axes, answers._settings, x)
     curves: dict[str, list[str]] = {}
     for name in sorted(answers, key=places.__getitem__):
         # Times of different errors never share a curve.
-        parts = [_name_of_curve(answers._settings[name], x), timings[name].goal().lower() if others else ""]
+        parts = [_name_of_curve(answers._settings[name], x), goals[name].lower() if others else ""]
         label = ", ".join(filter(None, parts)) or no_formula(shared_axes.method_title(answers[name].history))
         curves.setdefault(label, []).append(name)
 
-    lines = {kind: line for kind, line in LINES.items() if any(kind in one.steps for one in timings.values())}
+    times = {name: _times_to_draw(timing, unit) for name, timing in timings.items()}
+    styles = LINES | {"simulated": UNTUNED} if is_tuned else LINES
+    lines = {kind: line for kind, line in styles.items() if any(kind in one for one in times.values())}
     has_gaps = False
-    for number, (label, names) in enumerate(curves.items()):
+    for colour, (label, names) in zip(itertools.cycle(shared_axes.PALETTE), curves.items()):
+        entry = label if is_tuned else label + _name_rates(answers, names)
         for kind, (style, marker) in lines.items():
-            times = np.array([timings[name].times.get(f"{kind}_{unit}") for name in names], float)
-            has_gaps |= not np.isfinite(times).all()
-            colour = shared_axes.PALETTE[number % len(shared_axes.PALETTE)]
-            entry = label if kind == "simulated" else shared_axes.HIDDEN
-            axes.plot([places[name] for name in names], times, ls=style, marker=marker, ms=4, color=colour, label=entry)
+            values = np.array([times[name].get(kind) for name in names], float)
+            has_gaps |= style == "-" and not np.isfinite(values).all()
+            look: dict = {"ls": style, "marker": marker, "ms": 4, "color": colour, "label": entry}
+            axes.plot([places[name] for name in names], values, **look)
+            entry = shared_axes.HIDDEN
     if any(np.isfinite(line.get_ydata()).any() for line in axes.lines):
         axes.set_yscale("log")
-    kinds = [Line2D([], [], color=figures.GREY, ls=ls, marker=m, ms=4, label=kind) for kind, (ls, m) in lines.items()]
-    # More than four lines leave no free corner.
-    is_crowded = len(curves) * len(lines) > 4 and not canvas.is_narrow(axes.figure.figure)
-    beside: dict = {"loc": "center left", "bbox_to_anchor": (1, 0.5)} if is_crowded else {}
-    legend = axes.legend(handles=[*axes.get_legend_handles_labels()[0], *kinds], **beside)
-    if has_gaps:
-        legend.set_title("no point: target not reached", legend.prop)
+    _draw_legend(axes, lines, has_gaps=has_gaps)
 
-    axes.set_ylabel("modelled seconds" if unit == "seconds" else "steps")
+    axes.set_ylabel(X_LABELS["seconds"] if unit == "seconds" else "steps")
     failure = "\nThe check is contradicted." if answers.verdict is Verdict.CONTRADICTED else ""
     axes.set_title(no_formula("To the target" if others else goal) + failure)
-    charged = {charged_in_words(one.history, one.experiment.network) for one in answers.values()}
-    axes.set_xlabel(AXES.get(x, no_formula(x)) + (charged.pop() if len(charged) == 1 else ""))
-    name_network(axes, [one.experiment.network for one in answers.values()])
+    axes.set_xlabel(AXES.get(x, no_formula(x)))
     return list(curves)
+
+
+def _times_to_draw(timing: Timing, unit: str) -> dict[str, float | None]:
+    """A run at the learning rate of a proof mostly repeats that proof, so a tuned one takes its place."""
+    times, hidden = timing.times, "simulated" if was_tuned(timing) else "tuned"
+    return {kind: times[f"{kind}_{unit}"] for kind in LINES if kind != hidden and f"{kind}_{unit}" in times}
+
+
+def _name_rates(answers: Guarantees, names: list[str]) -> str:
+    """Return the end of an untuned curve's label, since its learning rate may decide its time."""
+    rates = [
+        float(rate) for name in names for one in learning_rate_of(answers[name]).values() for rate in np.ravel(one)
+    ]
+    if not rates or answers._settings[names[0]].labels.keys() & LEARNING_RATES:
+        return ""
+    return rf", $\gamma$ = {format_range(rates, '{:.3g}'.format)}"
+
+
+def _draw_legend(axes: Axes, lines: dict[str, tuple[str, str]], *, has_gaps: bool) -> None:
+    titles = {"tuned": "tuned runs", "simulated": "untuned runs"} if "tuned" in lines else {}
+    kinds = [
+        Line2D([], [], color=figures.GREY, ls=style, marker=marker, ms=4, label=titles.get(kind, kind))
+        for kind, (style, marker) in lines.items()
+    ]
+    curves, _ = axes.get_legend_handles_labels()
+    place: dict = {}
+    if len(curves) * len(lines) > 4 and "ax" not in canvas.style():  # more than four lines leave no free corner
+        below = {"loc": "upper center", "bbox_to_anchor": (0.5, 0), "borderaxespad": 4.5, "ncols": 2}
+        place = below if canvas.is_narrow(axes.figure.figure) else {"loc": "center left", "bbox_to_anchor": (1, 0.5)}
+    legend = axes.legend(handles=[*curves, *kinds], **place)
+    if has_gaps:
+        legend.set_title("no point: target not reached", legend.prop)
+    if "ncols" in place:
+        figure = axes.figure.figure
+        figure.set_figheight(figure.get_figheight() + legend.get_window_extent().height / figure.dpi)
 
 
 def _place_settings(axes: Axes, settings: dict[str, Setting], x: str) -> dict[str, float]:
     """Set up the axis, and return each setting's place on it.  Values that are no numbers stand side by side."""
-    texts = {name: no_formula(one.labels[x].removeprefix(f"{x}=")) for name, one in settings.items()}
-    if all(isinstance(one.values[x], int | float) for one in settings.values()):
-        places = {name: cast(float, one.values[x]) for name, one in settings.items()}
-        texts = {name: format_quantity(x, place) for name, place in places.items()} if x in READERS else texts
+    texts = {name: no_formula(one.typed(x)) for name, one in settings.items()}
+    if is_number := all(one.number(x) is not None for one in settings.values()):
+        places = {name: cast(float, one.number(x)) for name, one in settings.items()}
+        texts = {name: format_amount(x, place) for name, place in places.items()} if x in AMOUNTS else texts
         axes.set_xscale("log" if min(places.values()) > 0 else "linear")
     else:
         order = list(dict.fromkeys(texts.values()))
         places = {name: order.index(text) for name, text in texts.items()}
     ticks = sorted({(places[name], text) for name, text in texts.items()})
-    axes.set_xticks(*zip(*ticks[:: math.ceil(len(ticks) / MOST_TICKS)], strict=True))
+    room = max(3, int(axes.bbox.width / axes.figure.dpi / TICK_WIDTH))
+    if is_number:
+        ticks = ticks[:: math.ceil(len(ticks) / (room if x in AMOUNTS and x != "delta" else MOST_TICKS))]
+    slanted: dict = {"rotation": 25, "ha": "right"} if not is_number and len(ticks) >= room else {}
+    axes.set_xticks(*zip(*ticks, strict=True), **slanted)
     axes.set_xticks([], minor=True)
     return places

@@ -88,7 +88,7 @@ class Plan:
 
     def worker_options(self, entry: Entry) -> dict[str, object]:
         """Return the method's topology and its sample, where it has them."""
-        return {name: given for name, given in self.run_options(entry).items() if name != "engine"}
+        return {name: given for name, given in self.run_options(entry).items() if name in ("topology", "sampled")}
 
 
 def read_batch_counts(accumulate: object) -> tuple[int, ...]:

@@ -64,6 +64,7 @@ class Task:
     loss : the value that is to be reached in place of a fraction, if the measure is a loss.
     set_by, target_run : the run that has set this loss, in words and in numbers.
     full_pass : the number of batches that stands for one pass over all samples; inf if that is not on offer.
+    x0 : a start in place of the problem's own.
     """
 
     problem: Oracle
@@ -78,6 +79,7 @@ class Task:
     set_by: str = ""
     full_pass: float = math.inf
     target_run: TargetRun | None = None
+    x0: tuple[float, ...] = ()
 
     def with_full_pass(self, counts: Sequence[int]) -> Task:
         """Return the task with exact gradients on offer, if tuning may choose batches that cost as much."""
@@ -163,7 +165,7 @@ class Task:
     @property
     def identity(self) -> list[object]:
         """All that its runs depend on, for the keys of the cache.  The target is no part of that."""
-        return [self.fingerprint or self.name, self.convex, self.is_hard, self.is_nudged, str(self.full_pass)]
+        return [self.fingerprint or self.name, self.convex, self.is_hard, self.is_nudged, str(self.full_pass), *self.x0]
 
     def problem_at(self, batches: int) -> Oracle:
         """Return the problem whose gradients average so many batches."""
@@ -188,6 +190,8 @@ class Task:
 
     @cached_property
     def start(self) -> np.ndarray:
+        if self.x0:
+            return np.array(self.x0)
         if self.is_nudged:
             return NUDGE * np.random.default_rng(0).standard_normal(self.problem.d)
         return np.asarray(getattr(self.problem, "start", np.zeros(self.problem.d)))

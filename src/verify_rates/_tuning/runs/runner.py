@@ -400,7 +400,7 @@ class Runner:
         For Adam, signs and Muon this is a length, which does not change with the scale of the function.
         """
         inverse_L = 1 / task.values.get("L", 1.0)
-        is_float32 = getattr(task.problem, "usual_dtype", "") == "float32"
+        is_float32 = self.options.get("dtype", getattr(task.problem, "usual_dtype", "")) == "float32"
         probe = inverse_L * (FLOAT32_PROBE_STEP if is_float32 else PROBE_STEP)
         steps = 2 * self.lag(settings)
 
@@ -465,7 +465,7 @@ class Runner:
         """Return whether two seeds can give different runs."""
         compressor = self.compressor(task, settings)
         draws_entries = compressor is not None and getattr(compressor, "random", True)
-        draws_workers = not {"sampled", "topology"}.isdisjoint(self.options)
+        draws_workers = not {"sampled", "topology", "delays"}.isdisjoint(self.options)
         if self.workers:
             draws_workers = self.workers(settings).is_random
         # On a time line, the ages of `stale` are no coin flips.
@@ -512,7 +512,7 @@ class Runner:
 
     def _simulate_run(self, task: Task, run: Run, trials: Sequence[int] | None = None) -> History:
         """Translate the run into the arguments of ``simulate``, and call it."""
-        options = {"x0": task.start if task.is_nudged else None, "measures": [self.measure], **self.options}
+        options = {"x0": task.start if task.is_nudged or task.x0 else None, "measures": [self.measure], **self.options}
         hyper = {**hyper_parameters(run.settings), "gamma": run.gammas}
         if self.workers:
             workers = self.workers(run.settings)

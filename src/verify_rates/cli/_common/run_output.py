@@ -65,6 +65,7 @@ class Output:
     details: bool
     as_json: bool
     heard: list[str]
+    csv: str | None = None
 
     def show_runs(self, history: History, *, has_target: bool) -> int:
         clock, lines, times = clock_of_runs(history), [], {}
@@ -94,6 +95,13 @@ class Output:
 
     def show_guarantees(self, answers: result.Guarantees) -> int:
         """Return the exit code."""
+        try:
+            answers._finish_tunings()
+        except KeyboardInterrupt:  # the verdict needs no tuning
+            self.show_guarantees(answers._without_tunings())
+            raise
+        if self.csv:
+            answers.to_csv(self.csv)
         if not self.as_json:
             self._print(answers)
         for warning in dict.fromkeys(text for one in answers.values() for text in warnings_on_runs(one.history)):
@@ -118,7 +126,7 @@ class Output:
         if not self.details:
             print_short(report.describe_run(single) if single else str(answers))
             return
-        click.echo(in_shell("\n".join(report.opening(single)) if single else str(answers)))
+        click.echo(in_shell("\n".join(report.opening(single)) if single else answers.details()))
         for answer in {answers._settings[name].name_of_runs: one for name, one in answers.items()}.values():
             click.echo(in_shell(f"\n{report.describe_theorems(answer)}"))
             run_report.print_details(answer._given or answer.history)

@@ -1,0 +1,184 @@
+"""The answer for several settings, as text and as a notebook's cell.
+
+The short one has the verdict, the winners, the table, and each warning that could change them.
+"""
+
+from __future__ import annotations
+
+import html
+from collections.abc import Iterator, Mapping, Sequence
+
+from verify_rates._experiment.times import describe_goal
+from verify_rates._guarantees.claim_bounds import name_bound
+from verify_rates._guarantees.grid import Setting, short_name
+from verify_rates._guarantees.report import (
+    describe_task,
+    list_notes,
+    on_claim,
+    on_last_iterate,
+    on_prediction,
+    warn_of_one_seed,
+)
+from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.sweep.caption import describe_mean
+from verify_rates._guarantees.sweep.rows import learning_rate_of
+from verify_rates._guarantees.sweep.winners import Timings, describe_winners, timings_of, warn_of_tuning, was_tuned
+from verify_rates._guarantees.timing import KINDS, Timing
+from verify_rates._guarantees.verdict import Verdict, name_runs
+from verify_rates._pricing.number_formats import format_number
+from verify_rates._support.lists import join_with_and
+from verify_rates._support.screen import COLUMNS, Table, in_columns, paragraphs
+
+
+def _headline(answers: Guarantees) -> str:
+    total = len(answers) + len(answers._unfinished)
+    for name, answer in answers.items():
+        if answer.verdict is Verdict.CONTRADICTED:
+            return f"Contradicted for {short_name(name)}:{answer._finding.headline.removeprefix('Contradicted:')}"
+    passed = sum(answer.verdict is Verdict.PASSED for answer in answers.values())
+    subject = name_runs(*(next(iter(answer.history.values.values())) for answer in answers.values()))
+    bound = next((f"the bound of {one.claim}" for one in answers.values() if one.claim), "a proved bound")
+    bound = next((name_bound(one._tested_claim) for one in answers.values() if one._tested_claim), bound)
+    if passed == total:
+        return f"Passed: in each of {total} settings, {subject} agrees with {bound}."
+    return f"Inconclusive: {passed} of {total} settings pass the test against {bound}."
+
+
+def _tables(timings: Timings) -> dict[str, Table]:
+    """Return a table for each quantity that is timed, by its title.  Mostly there is one."""
+    is_weighted = any(timing.answer._is_weighted for timing in timings.values())
+    is_tuned = any(map(was_tuned, timings.values()))
+    groups: dict[str, dict[str, Timing]] = {}
+    for name, timing in timings.items():
+        goal = timing.goal(is_weighted=is_weighted)
+        if is_tuned and timing.answer.running_mean:
+            mean = describe_mean(is_weighted=is_weighted)
+            goal = f"{describe_goal(timing.measure, timing.share)} (tuned: last iterate; others: {mean})"
+        groups.setdefault(f"{goal}:", {})[name] = timing
+    return {goal: _table(group, is_tuned=is_tuned) for goal, group in groups.items()}
+
+
+def _table(timings: Timings, *, is_tuned: bool) -> Table:
+    """Each learning rate stands before the times that it gives.  Without a bound, a tuned run says all."""
+    checked = {name: one for name, one in timings.items() if one.answer.ok or one.answer.claim or not was_tuned(one)}
+    kinds = [kind for kind in KINDS if kind == "proved" or any(kind in one.kinds for one in checked.values())]
+    is_bounded = is_tuned and all(one.answer.ok for one in checked.values())
+    titles = ["under the bound" if kind == "simulated" and is_bounded else kind for kind in kinds]
+    rows = []
+    for name, timing in timings.items():
+        row = [f"  {short_name(name)}"]
+        if is_tuned:
+            row += [_format_rate(timing.tuned.hyper if timing.tuned else {}), timing.tuned_time]
+        row.append(_format_rate(learning_rate_of(timing.answer)) if name in checked else "")
+        known = timing.kinds if name in checked else ["proved"]
+        rows.append([*row, *(timing.time(kind) if kind in known else "" for kind in kinds)])
+    table = Table(["  setting", *(["lr", "tuned"] if is_tuned else []), "lr", *titles], rows)
+    if max(map(len, str(table).splitlines())) <= COLUMNS or not all(one.clock for one in timings.values()):
+        return table
+    header = [f"{title} (steps)" if title in ("tuned", "simulated") else title for title in table.header]
+    return Table(header, [[cell.replace(" steps)", ")") for cell in row] for row in rows])
+
+
+def _format_rate(values: Mapping[str, float | list[float]]) -> str:
+    rate = next(iter(values.values()), None)
+    if rate is None:
+        return ""
+    return "varies" if isinstance(rate, list) else f"{rate:.3g}"
+
+
+def _prices(timings: Timings) -> list[str]:
+    rows = []
+    for name, timing in timings.items():
+        if timing.clock:
+            parts = timing.clock.parts.values()
+            price = f"{format_number(sum(parts))} s = {' + '.join(map(format_number, parts))}"
+            rows.append([f"  {short_name(name)}", price])
+    return [str(Table(["  setting", "step = compute + latency + bandwidth"], rows))] if rows else []
+
+
+def _warnings(answers: Guarantees, timings: Timings) -> list[str]:
+    of_runs, of_networks = {}, {}
+    for name, answer in answers.items():
+        setting, timing = answers._settings[name], timings[name]
+        of_runs[setting.name_of_runs] = [*_on_verdict(answer, timing), *_on_values(answer, setting, timing)]
+        if timing.clock:
+            of_networks[name] = list(timing.clock.describe_network(timing.longest, setting.labels))
+    unfinished = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
+    on_networks = _said_once(of_networks, answers._settings)
+    return [*unfinished, *warn_of_tuning(answers, timings), *_said_once(of_runs, {}), *on_networks]
+
+
+def _on_verdict(answer: Guarantee, shown: Timing) -> Iterator[str]:
+    is_plain = answer.history.settings["dtype"] == "float64" and not (answer.claim or answer._finding.has_crossed)
+    if answer.verdict is not Verdict.PASSED or not is_plain:
+        yield answer._finding.sentence if answer._leading.ok or answer.claim else f"no bound: {answer.why}"
+        yield from list_notes(answer)
+    yield from warn_of_one_seed(answer)
+    if not was_tuned(shown):
+        yield from on_prediction(shown)
+
+
+def _on_values(answer: Guarantee, setting: Setting, timing: Timing) -> Iterator[str]:
+    """Name the values that the user has not typed for this setting, and that may decide its time."""
+    yield from answer._on_defaults
+    if setting.inherited:
+        yield f"the method takes {join_with_and(setting.inherited)} from the experiment"
+    for name, value in timing.tuned.hyper.items() if timing.tuned else ():
+        if name != "gamma":
+            yield f"tuning has also chosen the outer learning rate {name} = {value:g}"
+    hyper = answer.history.settings["hyper"]
+    for name, usual in setting.experiment._method.usual.items():
+        is_default = name not in setting.experiment.hyper and not answer._on_defaults
+        if is_default and not isinstance(usual, str) and hyper[name] != usual:
+            yield f"it runs with {name} = {hyper[name]:g}, where {usual:g} is usual"
+    if answer.history.settings["topology"]:
+        yield "the error is that of the workers' mean model"
+
+
+def _remarks(answers: Guarantees, timings: Timings) -> list[str]:
+    of_runs = {}
+    for name, answer in answers.items():
+        own, shown = Timing(answer), timings[name]
+        own.clock = None  # the steps are the same on every network
+        sentences = [on_last_iterate(own, shown)] if shown.answer.running_mean and not answer.running_mean else []
+        sentences += [*on_claim(answer), *on_prediction(own), *list_notes(answer)]
+        of_runs[answers._settings[name].name_of_runs] = sentences
+    choices = dict.fromkeys(one._choices for one in answers.values() if one._choices)
+    return [describe_task([one.history for one in answers.values()]), *choices, *_said_once(of_runs, {})]
+
+
+def _said_once(sentences: Mapping[str, Sequence[str]], settings: Mapping[str, Setting]) -> list[str]:
+    """Give each sentence the names that it is about.  One that holds on all networks names only the runs."""
+    lines = []
+    for sentence in dict.fromkeys(one for own in sentences.values() for one in own):
+        names = [name for name, own in sentences.items() if sentence in own]
+        if len(names) == len(sentences):
+            lines.append(f"{sentence[0].upper()}{sentence[1:].removesuffix('.')}.")
+            continue
+        runs = dict.fromkeys(one.name_of_runs for name, one in settings.items() if name in names)
+        if names == [name for name, one in settings.items() if one.name_of_runs in runs]:
+            names = list(runs)
+        lines.append(f"{join_with_and(map(short_name, names))}: {sentence.removesuffix('.')}.")
+    return lines
+
+
+def describe_settings(answers: Guarantees) -> str:
+    timings = timings_of(answers)
+    opening = map(in_columns, [_headline(answers), *describe_winners(answers, timings)])
+    tables = [f"{in_columns(goal)}\n{table}" for goal, table in _tables(timings).items()]
+    return paragraphs(opening, tables, map(in_columns, _warnings(answers, timings)))
+
+
+def describe_in_detail(answers: Guarantees) -> str:
+    timings = timings_of(answers)
+    said = _warnings(answers, timings)
+    remarks = [in_columns(remark) for remark in _remarks(answers, timings) if remark not in said]
+    return paragraphs([describe_settings(answers)], remarks, _prices(timings))
+
+
+def cell_of_settings(answers: Guarantees) -> str:
+    timings = timings_of(answers)
+    opening = [f"<b>{html.escape(_headline(answers))}</b>", *map(html.escape, describe_winners(answers, timings))]
+    tables = "".join(f"<p>{html.escape(goal)}</p>{table.html()}" for goal, table in _tables(timings).items())
+    warnings = "<br>".join(map(html.escape, _warnings(answers, timings)))
+    return f"<p>{'<br>'.join(opening)}</p>{tables}<p>{warnings}</p>"

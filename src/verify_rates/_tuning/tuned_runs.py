@@ -1,0 +1,50 @@
+"""The tuned runs of one experiment: what is asked, and what is found."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from verify_rates._experiment.record import Experiment
+from verify_rates.solvers._engine.history import Setup
+
+
+@dataclass(frozen=True)
+class TuningQuestion:
+    """What is to be tuned.
+
+    Attributes
+    ----------
+    asked : the experiment with the user's values alone.  These never change.
+    setup : of some runs of it, which remember their step.
+    max_steps : a run that needs more is cut.
+    """
+
+    asked: Experiment
+    setup: Setup
+    measure: str
+    max_steps: int
+
+
+@dataclass(frozen=True)
+class TunedRuns:
+    """The result, as plain data.  It holds on every network.
+
+    Attributes
+    ----------
+    steps, interval : to the first arrival at the target; inf if there is none, and NaN if that is unknown.
+    hyper : the learning rate, and an outer one if that was tuned too.
+    run : the other values of an experiment that repeats the runs.
+    least_steps : runs that were cut have not arrived within so many.
+    shortfall : why there is no time.
+    doubts : the warnings for which no winner may be named.
+    """
+
+    steps: float = math.nan
+    interval: Sequence[float] = (math.nan, math.nan)
+    hyper: Mapping[str, float] = field(default_factory=dict)
+    run: Mapping[str, object] = field(default_factory=dict)
+    least_steps: float = 0
+    shortfall: str = ""
+    doubts: Sequence[str] = ()
