@@ -207,7 +207,7 @@ class Job:
             return {}
         tunings = {}
         for name, answer in shown_runs.items():
-            given = {key: value for key, value in asked[name].hyper.items() if key not in asked[name]._chosen}
+            given = {key: value for key, value in asked[name]._given_hyper.items() if key not in asked[name]._chosen}
             max_steps = affordable_steps(answer.history, every_step=False) // RUNS_OF_A_TUNING
             question = TuningQuestion(
                 replace(asked[name], hyper=given),

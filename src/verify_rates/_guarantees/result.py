@@ -23,6 +23,7 @@ from verify_rates._support import views
 from verify_rates._support.plain_data import Plain, plain
 from verify_rates._tuning.pending import PendingTuning, finish_tunings
 from verify_rates._work.process_pool import Pool
+from verify_rates.solvers._copies import Packed
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._notation.result_base import Told
@@ -226,7 +227,7 @@ class Guarantee(Told):
 
 
 @dataclass(frozen=True, repr=False, eq=False)
-class Guarantees(Mapping[str, Guarantee], Plain):
+class Guarantees(Mapping[str, Guarantee], Plain, Packed):
     """The guarantees of several settings, by names such as "tau=4 latency=1s"."""
 
     _answers: dict[str, Guarantee]

@@ -8,12 +8,10 @@ from __future__ import annotations
 
 import math
 from dataclasses import asdict, replace
-from typing import cast
 
-import numpy as np
-
-from verify_rates._experiment.record import FULL_PASS
-from verify_rates._experiment.runs import TRIAL_RATE, in_numbers
+from verify_rates._experiment.parts import as_run
+from verify_rates._experiment.record import FULL_PASS, in_numbers, is_schedule
+from verify_rates._experiment.runs import TRIAL_RATE
 from verify_rates._experiment.times import steps_per_round
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, make_axes
 from verify_rates._pricing.settings import Choice
@@ -32,6 +30,7 @@ from verify_rates._tuning.runs.tuner import Tuner
 from verify_rates._tuning.tuned_runs import TunedRuns, TuningQuestion
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.kept_work import store_of_setup
+from verify_rates.solvers.compressors._two_way import TwoWay
 
 LUCKY_SEEDS = "Warning: some tuned runs miss the target with more seeds, so their time is doubtful"
 
@@ -110,7 +109,7 @@ def _make_entrant(question: TuningQuestion) -> Entrant:
         task = replace(task, x0=tuple(map(float, asked.x0)))
     if asked.accumulate == FULL_PASS:
         task = replace(task, full_pass=asked._batches)
-    options = {name: getattr(asked, name) for name in ("engine", "topology", "sampled", "delays")}
+    options = {name: as_run(getattr(asked, name)) for name in ("engine", "topology", "sampled", "delays")}
     options["dtype"] = getattr(asked.dtype, "__name__", asked.dtype)
     seeds = asked.seeds if isinstance(asked.seeds, int | None) else len(asked.seeds)
     plan = Plan(
@@ -132,7 +131,7 @@ def _make_entry(question: TuningQuestion) -> Entry:
         raise UsageError(f"the tuner needs a learning rate that is called gamma, and {method.name} has none.")
     given, at_other_rate = (in_numbers(asked, {"gamma": k * TRIAL_RATE, **asked.hyper}) for k in (1, 2))
     for name, value in given.items():
-        if callable(value) or np.ndim(cast(float, value)):
+        if is_schedule(value):
             raise UsageError(f"the tuner needs constant values, and {name} has a schedule.")
         if name != "gamma" and value != at_other_rate[name]:
             raise UsageError(f"the tuner needs fixed values, and {name} follows the learning rate.")
@@ -144,6 +143,8 @@ def _make_entry(question: TuningQuestion) -> Entry:
     entry = read_entry((method, values))
     if entry.is_asynchronous:
         raise UsageError("the steps of asynchronous workers depend on the network, so only `compare` tunes them.")
-    return replace(
-        entry, compressor=asked.compressor if isinstance(asked.compressor, str) else question.setup.compressor
-    )
+    if isinstance(question.setup.compressor, TwoWay):
+        raise UsageError("the tuner takes one compressor for both links.")
+    # Only a text says which share of each tensor a compressor keeps.
+    is_text = type(asked.compressor) is str
+    return replace(entry, compressor=str(asked.compressor) if is_text else question.setup.compressor)

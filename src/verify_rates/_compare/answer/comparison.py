@@ -56,6 +56,7 @@ from verify_rates._tuning.ranking import tied
 from verify_rates.checks._processes import optional, tell
 from verify_rates.checks.reports.report import save_text
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._copies import Packed
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -79,7 +80,7 @@ Data = Mapping[str, Any]  # as read from JSON
 
 
 @dataclass(frozen=True, repr=False)
-class Comparison(Plain):
+class Comparison(Plain, Packed):
     """Seconds to an accuracy as simulated, as predicted and in the worst case; and the verdict.
 
     Attributes

@@ -155,7 +155,7 @@ class Point:
         """The experiment whose runs repeat ``tuned_steps`` and ``tuned``."""
         if self._experiment and (experiment := self._experiment.compute()):
             return experiment
-        raise Unsupported("the experiment of a stored or copied comparison, which lacks its problem; compare again")
+        raise Unsupported("the experiment of a stored comparison, which lacks its problem; compare again")
 
     @property
     def prediction_ratio(self) -> float:

@@ -33,7 +33,7 @@ AXES = {"delta": r"compression ratio $\delta$", "tau": r"delay $\tau$", "H": "lo
 LINES = {"tuned": ("-", "o"), "simulated": ("-", "o"), "proved": ("--", "^"), "claimed": (":", "s")}
 UNTUNED = ("-.", "x")  # of a setting that the tuner cannot take, beside tuned ones
 MOST_TICKS = 7
-TICK_WIDTH = 0.85  # inches, of a label with a unit
+TICK_WIDTH = 0.6  # inches, of a label with a unit
 
 
 def choose_axis(x: str | None, settings: Collection[Setting]) -> str:

@@ -1,0 +1,164 @@
+"""A sweep ranks its settings by tuned runs, and draws these beside the proofs."""
+
+import csv
+import json
+import math
+import pickle
+import shlex
+
+import numpy as np
+import pytest
+from click.testing import CliRunner
+from matplotlib.figure import Figure
+
+import verify_rates as vr
+from verify_rates._guarantees.grid import read_settings
+from verify_rates._guarantees.sweep import winners
+from verify_rates._tuning import pending
+from verify_rates.cli import main
+
+NETWORK = {"latency": "10ms", "bandwidth": "100Mbit/s", "compute": "100ms", "size": "50MB"}
+PLAIN = vr.Experiment("gd", "quadratic(n=2)", measure="distance", target=0.001, network=NETWORK, engine="numpy")
+SPARSE = PLAIN.replace(method="ef_sgd", problem="quadratic(n=2, d=20, mu=0.2)", compressor="topk:10%")
+slow = pytest.mark.slow
+
+
+def words(answer):
+    return " ".join(str(answer).split())
+
+
+def legend_of(figure):
+    return [text.get_text() for text in figure.axes[0].get_legend().get_texts()]
+
+
+@pytest.fixture(scope="module")
+def sweep():
+    return vr.guarantee(SPARSE, over={"delta": [0.1, 1], "bandwidth": ["100Mbit/s", "100Gbit/s"]})
+
+
+@slow
+def test_compression_wins_on_a_slow_link_although_its_proof_loses(sweep):
+    assert "delta=0.1 is the fastest at bandwidth=100Mbit/s" in words(sweep)
+    assert "delta=1 is the fastest at bandwidth=100Gbit/s" in words(sweep)
+    assert "The proofs disagree, and favour delta=1 at bandwidth=100Mbit/s, since" in words(sweep)
+    frame, (solid, dashed, *_) = sweep.to_frame(), sweep.plot(x="bandwidth").axes[0].lines
+    assert (solid.get_linestyle(), list(solid.get_ydata())) == ("-", list(frame["tuned_seconds"][:2]))
+    assert (dashed.get_linestyle(), list(dashed.get_ydata())) == ("--", list(frame["proved_seconds"][:2]))
+
+
+@slow
+def test_the_tuned_time_is_that_of_compare_and_can_be_repeated(sweep):
+    setting = sweep["delta=0.1 bandwidth=100Mbit/s"]
+    (point,) = vr.compare(SPARSE, worst_case=False, jobs=1).studies[0].points
+    assert setting.time_to()["tuned_seconds"] == pytest.approx(point.tuned)
+    assert vr.simulate(setting.tuned).time_to()["simulated_seconds"] == pytest.approx(point.tuned)
+    assert "tuned_steps" not in setting.time_to(0.5)
+
+
+@slow
+def test_rows_data_and_copies_have_the_same_times(sweep, tmp_path):
+    rows = csv.DictReader(sweep.to_csv(tmp_path / "times.csv").read_text().splitlines())
+    in_json = {name: run["tuned_seconds"] for name, run in sweep.to_dict()["runs"].items()}
+    assert {row["setting"]: float(row["tuned_seconds"]) for row in rows} == in_json
+    assert str(pickle.loads(pickle.dumps(sweep))) == str(sweep)
+
+
+@slow
+def test_the_conditions_stand_in_a_caption_that_can_be_left_out(sweep):
+    figure = sweep.plot(x="bandwidth", labels=["sparse", "dense"])
+    assert figure.axes[0].get_xlabel() == "bandwidth" and words(figure.get_supxlabel()) == sweep.caption()
+    assert "latency 10 ms" in sweep.caption() and legend_of(figure) == ["sparse", "dense", "tuned runs", "proved"]
+    for style in ({"caption": False}, {"title": ""}, {"ax": Figure().subplots()}):
+        assert not sweep.plot(x="bandwidth", **style).get_supxlabel()
+    assert legend_of(sweep.plot(x="steps", labels=list("abcd")))[:4] == list("abcd")
+
+
+@slow
+def test_without_tuning_the_legend_names_the_learning_rates(sweep):
+    untuned = sweep._without_tunings()
+    rate = sweep["delta=0.1 bandwidth=100Mbit/s"].experiment.hyper["gamma"]
+    assert legend_of(untuned.plot(x="bandwidth"))[0] == rf"delta=0.1, $\gamma$ = {rate:g}"
+    assert "no ranking" in str(untuned) and "fastest" not in str(untuned)
+
+
+@slow
+def test_tuning_waits_for_a_reader_and_serves_all_links(monkeypatch):
+    calls, tune = [], pending._tune
+    monkeypatch.setattr(pending, "_tune", lambda question: calls.append(question) or tune(question))
+    links = {"latency": [1, 2]}
+    answers = vr.guarantee(PLAIN.replace(x0=np.arange(10.0)), over=links, tune=True)
+    assert answers.verdict == "passed" and not calls
+    (steps,) = set(answers.to_frame()["tuned_steps"])
+    assert len(calls) == 1 and vr.simulate(answers["latency=1s"].tuned).time_to()["simulated_steps"] == steps
+    assert "tuned_steps" not in vr.guarantee(PLAIN, over=links).to_frame()
+
+
+@slow
+def test_a_given_rate_stays_and_brief_runs_name_no_winner():
+    """With mu = L, the squared distance falls by 4 a step at lr = 0.5, and vanishes at lr = 1."""
+    answers = vr.guarantee(PLAIN.replace(problem="quadratic(n=2, mu=1)"), over={"method": ["sgd(lr=0.5)", "sgd"]})
+    assert list(answers.to_frame()["tuned_steps"]) == [5, 1] and answers["sgd(lr=0.5)"].tuned.hyper["gamma"] == 0.5
+    assert "No winner is named" in str(answers) and "keeps its given learning rate" in str(answers)
+
+
+@slow
+def test_the_command_varies_the_method():
+    line = "simulate lr=0.1 --over 'method=sgd|local_sgd(H=2)' --steps 20 --measure distance --guarantee --json"
+    data = json.loads(CliRunner().invoke(main, shlex.split(line)).stdout)
+    assert list(data["runs"]) == ["method=sgd", "method=local_sgd(H=2)"]
+
+
+@pytest.mark.exhaustive
+def test_processes_give_the_same_answer(sweep):
+    assert str(vr.guarantee(SPARSE, over={"delta": [0.1, 1], "bandwidth": ["100Mbit/s", "100Gbit/s"]}, jobs=2)) == str(
+        sweep
+    )
+
+
+@slow
+def test_the_exact_expectation_has_a_time():
+    e = vr.Experiment("gd(lr=0.02)", "ridge(lam=0.1, batch=8, n=2)", steps=40, every=1)
+    answer = vr.guarantee(e, take="last")
+    above = np.flatnonzero(answer.expected > 0.1 * answer.expected[0])
+    assert answer.time_to()["expected_steps"] == above[-1] + 1
+
+
+def test_what_a_method_inherits_is_named():
+    e = vr.Experiment("co2(H=2, beta=0.5)", "quadratic")
+    settings = read_settings(e, {"method": ["sgd", "local_sgd", "slowmo(H=8)", ("local_sgd", {"H": 4})]})
+    assert [one.inherited for one in settings] == [(), ("H = 2",), ("beta = 0.5",), ()]
+
+
+@pytest.mark.parametrize(
+    ("name", "given", "numbers"),
+    [
+        ("steps", np.arange(1, 3), [1, 2]),
+        ("size", "1MB:100MB:3", [1e6, 1e7, 1e8]),
+        ("size", "1M:fp32|1M:bf16", [4e6, 2e6]),
+        ("compute", "10ms:1s:3", [0.01, 0.1, 1]),
+        ("latency", "0|100ms", [0, 0.1]),
+    ],
+)
+def test_values_are_read_as_elsewhere(name, given, numbers):
+    assert [one.number(name) for one in read_settings(PLAIN, {name: given})] == pytest.approx(numbers)
+
+
+@pytest.mark.parametrize("over", [{"latency": "10|100ms"}, {"size": "1|50MB"}, {"compute": "10|100ms"}])
+def test_a_forgotten_unit_is_refused(over):
+    with pytest.raises(vr.UsageError, match="unit"):
+        read_settings(PLAIN, over)
+
+
+@pytest.mark.parametrize(
+    ("time", "low", "given_up", "said"),
+    [
+        (20, 18, math.inf, "a is the fastest"),
+        (10.5, 10.4, math.inf, "a and b tie"),
+        (20, 9, math.inf, "the seeds do not decide between a and b"),
+        (math.nan, math.nan, 5, "the first place is open between a and b"),
+        (math.nan, math.nan, 50, "a is the fastest"),
+    ],
+)
+def test_only_a_clear_lead_wins(time, low, given_up, said):
+    rivals = [winners.Rival("a", 10, 10, 10, (), math.inf, 1), winners.Rival("b", time, low, time, (), given_up, 1)]
+    assert winners._outcome(rivals, has_seconds=True) == said
