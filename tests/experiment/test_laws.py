@@ -79,7 +79,7 @@ def test_other_links_need_no_new_run_or_proof(monkeypatch):
     assert vr.simulate(answers["lr=0.25 latency=4s"].experiment).time_to()["simulated_seconds"] == pytest.approx(30)
     axes = answers.plot(x="latency").axes[0]
     assert [line.get_linestyle() for line in axes.lines] == ["-", "--"] * 2
-    assert axes.lines[3].get_ydata() == pytest.approx(expected[3:]) and "400 Mbit/s" in axes.get_xlabel()
+    assert axes.lines[3].get_ydata() == pytest.approx(expected[3:]) and "400 Mbit/s" in answers.caption()
     assert answers._repr_html_().count("<tr>") == 7
 
 

@@ -19,7 +19,8 @@ from verify_rates.cli import main
 
 NETWORK = {"latency": "10ms", "bandwidth": "100Mbit/s", "compute": "100ms", "size": "50MB"}
 PLAIN = vr.Experiment("gd", "quadratic(n=2)", measure="distance", target=0.001, network=NETWORK, engine="numpy")
-SPARSE = PLAIN.replace(method="ef_sgd", problem="quadratic(n=2, d=20, mu=0.2)", compressor="topk:10%")
+NOISY = PLAIN.replace(problem="quadratic(n=2, d=20, sigma2=0.01)", measure="function_gap", target=0.01)
+SPARSE = NOISY.replace(method="ef_sgd", compressor="topk:10%")
 slow = pytest.mark.slow
 
 
@@ -117,9 +118,9 @@ def test_processes_give_the_same_answer(sweep):
 
 @slow
 def test_the_exact_expectation_has_a_time():
-    e = vr.Experiment("gd(lr=0.02)", "ridge(lam=0.1, batch=8, n=2)", steps=40, every=1)
+    e = vr.Experiment("gd(lr=0.02)", "ridge(lam=0.1, batch=8, n=2)", steps=40, every=1, target=0.5)
     answer = vr.guarantee(e, take="last")
-    above = np.flatnonzero(answer.expected > 0.1 * answer.expected[0])
+    above = np.flatnonzero(answer.expected > 0.5 * answer.expected[0])
     assert answer.time_to()["expected_steps"] == above[-1] + 1
 
 

@@ -8,14 +8,17 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Mapping, Sequence
+import operator
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import overload
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import clock_of_runs, experiment_of, first_step, report_progress, run, setup_of
 from verify_rates._guarantees.choices import USUAL_STEPS, choose_settings, require_choosable
 from verify_rates._guarantees.claim_bounds import read_claim, require_comparable
+from verify_rates._guarantees.claims.beyond_runs import judge_beyond_runs
 from verify_rates._guarantees.curves import find_guarantee, in_one_quantity
 from verify_rates._guarantees.defaults import remark_on_defaults
 from verify_rates._guarantees.grid import Setting, read_settings, short_name
@@ -30,6 +33,7 @@ from verify_rates._work.fingerprints import names_in
 from verify_rates._work.process_pool import Pool
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.kept_runs import keeping_runs
 from verify_rates.theory.claims import Claim
 
 RUNS_OF_A_TUNING = 16  # its search costs about so many single runs of its greatest length
@@ -94,6 +98,7 @@ def guarantee(
         the finished settings are returned.
     claim : a claim, its id, a theorem from ``formula()``, or the file of its certificate.  The runs are held against
         that too.  It chooses the measure, and the learning rate and the steps unless you have given them.
+        A short search then tries a claim on harder problems, and ``witness`` is its counterexample.
     worst_cases : numbers of steps at which the exact worst case is found.  With noise, more than 8 can take minutes.
     covered_run : False keeps ``covered`` and ``plot()`` from making runs at another learning rate.
     take : "last" leaves the weighted mean out, so that a learning rate is chosen for the last iterate.
@@ -132,7 +137,7 @@ def guarantee(
     )
     with shown("guarantee"):
         if over is None and not tune and not isinstance(history, Experiment):
-            return job.check_runs(history)
+            return judge_beyond_runs({"": job.check_runs(history)}, job.claim)[""]
         experiment = history if isinstance(history, Experiment) else experiment_of(history)
         answers = job.check_settings(read_settings(experiment, {} if over is None else over))
     if answers._unfinished:
@@ -162,14 +167,15 @@ class Job:
 
     def check_settings(self, settings: Sequence[Setting]) -> Guarantees:
         """Check each setting.  An interrupt loses none that is finished."""
-        for setting in settings:
-            self._refuse_mistakes(setting.experiment)
+        experiments = [setting.experiment for setting in settings]
+        for experiment in experiments:
+            self._about(experiment, experiments)._refuse_mistakes(experiment)
         asked: dict[str, Experiment] = {}
         for setting in settings:
             asked.setdefault(setting.name_of_runs, setting.experiment)
         parts = (part for one in asked.values() for part in (one.compressor, one.topology))
         pool = Pool(self.jobs, self.scheduler, names_in(*parts))
-        by_runs = self._check_all(asked, pool)
+        by_runs = judge_beyond_runs(self._check_all(asked, pool), self.claim)
         shown_runs = in_one_quantity(by_runs)
         tunings = self._plan_tunings(asked, shown_runs) if len(by_runs) == len(asked) else {}
         finished = {one.name: one for one in settings if one.name_of_runs in by_runs}
@@ -186,18 +192,20 @@ class Job:
     def _check_all(self, asked: Mapping[str, Experiment], pool: Pool) -> dict[str, Guarantee]:
         # Processes that share the settings take one thread each.
         job = replace(self, jobs=1) if self.scheduler or (self.jobs and len(asked) > 1) else self
-        done = {}
+        checks = [partial(job._about(one, asked.values())._check, one, short_name(name)) for name, one in asked.items()]
+        done: dict[int, Guarantee] = {}
         try:
-            for index, answer in pool.map(job._check_named, list(asked.items())):
+            for index, answer in pool.map(operator.call, checks):
                 done[index] = answer  # noqa: PERF403 (an interrupt must leave the earlier ones)
         except KeyboardInterrupt:
             if not done:
                 raise
         return {name: done[index] for index, name in enumerate(asked) if index in done}
 
-    def _check_named(self, named: tuple[str, Experiment]) -> Guarantee:
-        name, asked = named
-        return self._check(asked, short_name(name))
+    def _about(self, experiment: Experiment, among: Iterable[Experiment]) -> Job:
+        """Where methods vary, a claim goes with its own, and the others have our bounds alone."""
+        others = {one._method.name for one in among} - {experiment._method.name}
+        return replace(self, claim=None) if self.claim and self.claim.method in others else self
 
     def _plan_tunings(
         self, asked: Mapping[str, Experiment], shown_runs: Mapping[str, Guarantee]
@@ -229,6 +237,7 @@ class Job:
         if self.claim:
             require_comparable(self.claim, setup_of(trial))
 
+    @keeping_runs()
     def _check(self, asked: Experiment, name: str) -> Guarantee:
         chosen = choose_settings(asked, self.claim, last_only=self.last_only)
         best("")  # the last bound that the search tried need not be the one that it chose

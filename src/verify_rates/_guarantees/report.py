@@ -23,9 +23,9 @@ def describe_task(histories: Sequence[History]) -> str:
     """Name what these runs share, defaults included."""
     first, *others = (history.settings for history in histories)
     values = [
-        f"{name} = {value:.4g}"
+        f"{name} from {value[0]:.4g} to {value[-1]:.4g}" if isinstance(value, list) else f"{name} = {value:.4g}"
         for name, value in first["hyper"].items()
-        if not isinstance(value, list) and all(other["hyper"].get(name) == value for other in others)
+        if all(other["hyper"].get(name) == value for other in others)
     ]
     values += [first[part] for part in ("compressor", "topology") if all(one[part] == first[part] for one in others)]
     names = " and ".join(dict.fromkeys(one["method"] for one in (first, *others)))
@@ -80,7 +80,7 @@ def on_prediction(timing: Timing) -> Iterator[str]:
     if prediction := timing.prediction:
         yield MODEL
         if not math.isnan(prediction.largest_rate):
-            yield f"It predicts that learning rates up to about {prediction.largest_rate:g} reach the target."
+            yield prediction.describe_rates()
         if prediction.has_rough_compressor:
             yield ROUGH
 

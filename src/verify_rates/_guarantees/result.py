@@ -86,13 +86,18 @@ class Guarantee(Told):
     _on_defaults: tuple[str, ...] = ()  # the notes on defaults that switch the method's idea off
     _tuning: PendingTuning | None = None
     _last_only: bool = False
-    _tested_claim: Claim | None = None  # None if a claim is only drawn
+    _tested_claim: Claim | None = None  # None if a claim is only drawn, or refuted
     _memory: dict[object, object] = field(default_factory=dict, compare=False)  # of ``Timing``, for all networks
 
     @property
     def verdict(self) -> Verdict:
         """One of "passed", "contradicted" and "inconclusive".  It covers ``averaged`` and a claim too."""
         return self._finding.verdict
+
+    @property
+    def witness(self) -> dict[str, object] | None:
+        """Another problem on which the claim fails, for :func:`verify_rates.replay`; None if none was found."""
+        return self._finding.witness
 
     @property
     def experiment(self) -> Experiment:
@@ -216,6 +221,7 @@ class Guarantee(Told):
     def to_dict(self) -> dict[str, object]:
         """Plain data, without the single runs."""
         names = ["ok", "notes", *(() if self.rate else ["why"]), *(() if self.expected is None else ["expected"])]
+        names += ["witness"] if self.witness else []
         if self.measure:
             names += ["measure", "running_mean", "steps", "mean", "claim", "claimed"]
         data = {"verdict": str(self.verdict)} | {name: getattr(self, name) for name in names}

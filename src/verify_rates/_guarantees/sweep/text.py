@@ -34,11 +34,16 @@ def _headline(answers: Guarantees) -> str:
     total = len(answers) + len(answers._unfinished)
     for name, answer in answers.items():
         if answer.verdict is Verdict.CONTRADICTED:
+            if answer.witness:  # it belongs to no setting
+                return answer._finding.headline
             return f"Contradicted for {short_name(name)}:{answer._finding.headline.removeprefix('Contradicted:')}"
     passed = sum(answer.verdict is Verdict.PASSED for answer in answers.values())
     subject = name_runs(*(next(iter(answer.history.values.values())) for answer in answers.values()))
     bound = next((f"the bound of {one.claim}" for one in answers.values() if one.claim), "a proved bound")
     bound = next((name_bound(one._tested_claim) for one in answers.values() if one._tested_claim), bound)
+    methods = {one.experiment._method.name for one in answers._settings.values()}
+    if len(methods) > 1 and any(one.claim for one in answers.values()):
+        bound += ", or a proved bound for another method"
     if passed == total:
         return f"Passed: in each of {total} settings, {subject} agrees with {bound}."
     return f"Inconclusive: {passed} of {total} settings pass the test against {bound}."
@@ -97,10 +102,12 @@ def _prices(timings: Timings) -> list[str]:
 
 
 def _warnings(answers: Guarantees, timings: Timings) -> list[str]:
+    headline = _headline(answers)
     of_runs, of_networks = {}, {}
     for name, answer in answers.items():
         setting, timing = answers._settings[name], timings[name]
-        of_runs[setting.name_of_runs] = [*_on_verdict(answer, timing), *_on_values(answer, setting, timing)]
+        on_verdict = () if answer._finding.headline == headline else _on_verdict(answer, timing)
+        of_runs[setting.name_of_runs] = [*on_verdict, *_on_values(answer, setting, timing)]
         if timing.clock:
             of_networks[name] = list(timing.clock.describe_network(timing.longest, setting.labels))
     unfinished = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
