@@ -93,7 +93,7 @@ BUILT_IN = {
     "formula in t": {"hyper": {"lr": "1/(t+3)"}},
     "list": {"hyper": {"lr": [0.3] * 10 + [0.1] * 10}},
     "compressor": {"compressor": "randk:4"},
-    "topology": {"method": "dgd", "hyper": {"lr": 0.3}, "compressor": None, "topology": [(0, 1), (1, 2)]},
+    "topology": {"method": "d_psgd", "hyper": {"lr": 0.3}, "compressor": None, "topology": [(0, 1), (1, 2)]},
     "workers": {"workers": 2},
     "sampled": {"method": "gd", "hyper": {"lr": 0.3}, "compressor": None, "sampled": 2},
     "delays": {"delays": "any"},

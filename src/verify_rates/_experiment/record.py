@@ -113,7 +113,7 @@ class Experiment(views._Experiment, Packed):
     (4, 2.12)
     """
 
-    method: _Read[str | Method, Method]
+    method: _Read[str | Method, Method] = field()
     problem: _Read[str | Oracle | None, Oracle] = None  # type: ignore[assignment]  # as it is given
     hyper: Mapping[str, object] = field(default_factory=dict)
     _: KW_ONLY
