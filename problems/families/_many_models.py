@@ -74,19 +74,18 @@ def _logistic_sums(z: np.ndarray, y: np.ndarray) -> np.ndarray:
     return np.where((sums > SMALL_LOSS * len(y)) & (sums < math.inf), sums, math.nan)
 
 
-def sparse_batch_terms(
+def sparse_batch_gradients(
     A: csr_array, y: np.ndarray, rows: np.ndarray, points: np.ndarray, slopes: OfMargins
-) -> tuple[np.ndarray, np.ndarray]:
-    """Return the terms of the gradients of k batches, (k, batch), with their places in a flat array (k, d).
-
-    If there are fewer than k points, the batches take them in turn.
-    """
-    drawn, batch = rows.ravel(), rows.shape[1]
+) -> np.ndarray:
+    """Return the gradients of the mean losses of the batches, (n, seeds, batch), at the points (1 or n, seeds, d)."""
+    drawn, batch = rows.ravel(), rows.shape[2]
     # SciPy's A[drawn] takes longer than all the rest.
     lengths = A.indptr[drawn + 1] - A.indptr[drawn]
     sample = np.repeat(np.arange(len(drawn)), lengths)
     entries = np.arange(len(sample)) + np.repeat(A.indptr[drawn + 1] - np.cumsum(lengths), lengths)
     values, places = A.data[entries], A.indices[entries] + A.shape[1] * (sample // batch)
 
-    margins = np.bincount(sample, values * points.take(places, mode="wrap"), len(drawn))
-    return values * (slopes(margins, y[drawn]) / batch)[sample], places
+    margins = np.bincount(sample, values * points.take(places % points.size), len(drawn))
+    gradients = np.zeros((*rows.shape[:2], A.shape[1]))
+    np.add.at(gradients.reshape(-1), places, values * (slopes(margins, y[drawn]) / batch)[sample])
+    return gradients

@@ -18,10 +18,9 @@ from verify_rates.solvers._engine.batched_measures import LARGE_DATA, Backlog, L
 from verify_rates.solvers._engine.curves import Stop
 from verify_rates.solvers._engine.plan import Generators, Plan, Seed, Trial
 from verify_rates.solvers._engine.queues import Windows
-from verify_rates.solvers._tracing.graph import FUNCTIONS, NUMBER, Graph
+from verify_rates.solvers._engine.sparse_steps import stretch_of, take_steps
+from verify_rates.solvers._tracing.graph import FUNCTIONS, NUMBER
 from verify_rates.solvers._user_errors import is_own
-from verify_rates.solvers._worker_weights import has_weights
-from verify_rates.solvers.words import Kind
 
 ENTRYWISE = {"mean", "total", "spread", "gathered", "seldom", "delay", "sqrt", "times", "divide", "outside"}
 JOINABLE = {*ENTRYWISE, *FUNCTIONS, "field", "const", "test", "pin", "grad", "compress", "gossip"}
@@ -37,26 +36,25 @@ class SeedsWorld(ArrayWorld):
 
     _: KW_ONLY
     servers: Generators  # the shared generator of each seed
-    only_means: bool  # see ``Layout``
     batches: list[np.ndarray] = field(default_factory=list)  # that were drawn ahead; the next one is the last
 
     def grad(self, x: np.ndarray) -> np.ndarray:
         problem = cast(LinearModel, self.problem)
         if not self.batches:
-            self._draw_batches(problem)
+            shares_generators = self.compressor is not None and getattr(self.compressor, "random", True)
+            steps = 1 if shares_generators else max(1, DRAWS_AT_ONCE // (len(self.gens) * problem.batch))
+            self.batches = list(self.draw_batches(steps)[::-1])
         points = x.reshape(-1, len(self.servers), self.problem.d)
-        gradients = problem._sparse_mean_for_seeds if self.only_means else problem._sampled_for_seeds
-        return gradients(points, self.batches.pop()).reshape(-1, x.shape[-1])
+        return problem._sampled_for_seeds(points, self.batches.pop()).reshape(self.problem.n, -1)
 
-    def _draw_batches(self, problem: LinearModel) -> None:
-        shares_generators = self.compressor is not None and getattr(self.compressor, "random", True)
-        steps = 1 if shares_generators else max(1, DRAWS_AT_ONCE // (len(self.gens) * problem.batch))
+    def draw_batches(self, steps: int) -> np.ndarray:
+        """Return the samples of the next gradients, (steps, n, seeds, batch)."""
+        problem = cast(LinearModel, self.problem)
         draws = np.array([gen.random((steps, problem.batch)) for gen in self.gens])
-        by_step = draws.swapaxes(0, 1).reshape(steps, self.problem.n, len(self.servers), -1)
-        self.batches = list(problem._rows_of(by_step)[::-1])
+        return problem._rows_of(draws.swapaxes(0, 1).reshape(steps, self.problem.n, len(self.servers), -1))
 
     def mean(self, v: np.ndarray) -> np.ndarray:
-        return v[0] if self.only_means else np.add.reduce(self._weighted(v)) / len(v)
+        return np.add.reduce(self._weighted(v)) / len(v)  # np.mean, without its overhead
 
     def spread(self, v: np.ndarray) -> np.ndarray:
         return np.broadcast_to(v, (self.problem.n, len(v)))
@@ -82,15 +80,14 @@ class Layout:
     Attributes
     ----------
     joined : the seeds of one ``SeedsWorld``; 0 if each needs its plain world.
-    only_means : the data are wide and sparse, and the step reads only the mean gradient at a shared point.  That mean
-        is then made directly, which rounds differently and saves a pass over d entries for each worker.
+    stretch : the steps that ``sparse_steps`` takes at once; 0 if it takes none.
     """
 
     joined: int = 0
-    only_means: bool = False
+    stretch: int = 0
 
 
-def layout_of(plan: Plan, seeds: int) -> Layout | None:
+def layout_of(plan: Plan, seeds: int, *, keeps_bits: bool = True) -> Layout | None:
     """Return None if the seeds must run one after the other."""
     problem = linear_model(plan)
     if problem is None or plan.keep_states or plan.method.shapes or seeds * plan.size > MOST_ENTRIES:
@@ -102,9 +99,10 @@ def layout_of(plan: Plan, seeds: int) -> Layout | None:
     operations = {node.op for graph in graphs for node in graph.nodes if node.type is not NUMBER or node.op == "chance"}
     if not (problem._draws_rows and operations <= JOINABLE and _are_alike(plan)):
         return Layout()
-    only_means = problem._stays_sparse and not has_weights(plan.problem) and all(map(_reads_only_means, graphs))
-    vectors = 1 if only_means else plan.n * (1 if problem._stays_sparse else problem.batch)
-    return Layout(min(seeds, max(1, JOINED_ENTRIES // (vectors * plan.d))), only_means)
+    if not keeps_bits and (stretch := stretch_of(plan, graphs)):
+        return Layout(min(seeds, max(1, JOINED_ENTRIES * stretch // plan.d)), stretch)
+    vectors = plan.n * (1 if problem._stays_sparse else problem.batch)
+    return Layout(min(seeds, max(1, JOINED_ENTRIES // (vectors * plan.d))))
 
 
 def _are_alike(plan: Plan) -> bool:
@@ -117,25 +115,19 @@ def _are_alike(plan: Plan) -> bool:
     return has_one_graph and plan.d > 1 and not (has_options or plan.method.program.adapter)
 
 
-def _reads_only_means(graph: Graph) -> bool:
-    """Whether the only per-worker values are gradients, and only ``mean`` reads them."""
-    local = {k for k, node in enumerate(graph.nodes) if node.type in (Kind.PER_WORKER, Kind.PER_WORKER_QUEUE)}
-    readers = {node.op for node in graph.nodes if not local.isdisjoint(node.args)}
-    return all(graph.nodes[k].op == "grad" for k in local) and readers <= {"mean"} and local.isdisjoint(graph.results)
-
-
 class _Group:
     """Trials that share a world and a state.  ``total`` sums the models of the records that they have left behind."""
 
     def __init__(self, runs: list[Run], layout: Layout, backlog: Backlog) -> None:
         self.runs = runs
         self.backlog = backlog
+        self.stretch = layout.stretch
         self.plan = plan = runs[0].plan
         self.world = runs[0].world
         if layout.joined:
             gens = [run.world.gens[i] for i in range(plan.n) for run in runs]
             servers = [run.world.shared for run in runs]
-            self.world = SeedsWorld(**vars(self.world) | {"gens": gens}, servers=servers, only_means=layout.only_means)
+            self.world = SeedsWorld(**vars(self.world) | {"gens": gens}, servers=servers)
         queues = sum(kind.is_queue for kind in plan.method.kinds.values())
         if 0 < queues == len(plan.passing):
             self.world.windows = Windows(queues, np)
@@ -152,11 +144,15 @@ class _Group:
             return
         if record:
             self.total += self.state.x
-        for t in range(self.world.t, self.plan.records[record]):
-            self.state = self.world.step(self.plan.method, self.state, self.plan.hyper(t))
-            self.world.t = t + 1
+        plan, w, stop = self.plan, self.world, int(self.plan.records[record])
+        while w.t < stop:
+            if steps := min(self.stretch, stop - w.t):
+                self.state = take_steps(plan, w, self.state, cast(SeedsWorld, w).draw_batches(steps))
+            else:
+                self.state = w.step(plan.method, self.state, plan.hyper(w.t))
+            w.t += steps or 1
             if tick:
-                tick(t + 1)
+                tick(w.t)
         self._record(record)
 
     def _record(self, record: int) -> None:

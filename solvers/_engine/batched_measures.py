@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from types import SimpleNamespace
+from types import ModuleType, SimpleNamespace
 from typing import Protocol, cast
 
 import numpy as np
@@ -30,7 +30,10 @@ class LinearModel(Protocol):
     """What ``problems/families/glm.py`` offers for many points at once."""
 
     A: np.ndarray
+    y: np.ndarray
     batch: int
+    lam: float
+    bounded: bool  # the regulariser is not lam/2 ||x||^2
     _draws_rows: bool
     _stays_sparse: bool
     _as_bits: bool
@@ -43,7 +46,7 @@ class LinearModel(Protocol):
 
     def _sampled_for_seeds(self, x: np.ndarray, rows: np.ndarray) -> np.ndarray: ...
 
-    def _sparse_mean_for_seeds(self, x: np.ndarray, rows: np.ndarray) -> np.ndarray: ...
+    def _slopes(self, z: np.ndarray, y: np.ndarray, xp: ModuleType) -> np.ndarray: ...
 
 
 def linear_model(plan: Plan) -> LinearModel | None:

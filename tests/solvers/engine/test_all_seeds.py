@@ -83,12 +83,28 @@ def test_each_seed_overflows_by_itself(both_ways):
     assert_same(fast, plain)
 
 
-@pytest.mark.parametrize(("name", "rtol"), [("local_sgd", 0), ("ef_sgd", 0), ("delayed_sgd", ROUNDING)])
-def test_data_that_stay_sparse(both_ways, monkeypatch, name, rtol):
+@pytest.mark.parametrize(
+    ("name", "hyper", "family", "skips_columns"),
+    [
+        ("gd", {"gamma": lambda t: 1 / (t + 2)}, "logistic", True),
+        ("delayed_sgd", {"tau": 0}, "ridge", True),
+        ("delayed_sgd", {"tau": 3}, "logistic", True),
+        ("nesterov", {}, "svm", True),
+        ("gd", {}, "nonconvex_logistic", False),
+        ("adam", {}, "logistic", False),
+        ("local_sgd", {}, "logistic", False),
+        ("ef_sgd", {}, "logistic", False),
+    ],
+)
+def test_wide_sparse_data(both_ways, monkeypatch, name, hyper, family, skips_columns):
     monkeypatch.setattr(glm, "DENSE_ROWS", 0)
-    task = problem(seed=1)
-    assert task._stays_sparse
-    assert_same(*both_ways(name, task, compressor="topk:3"), rtol_of_states=rtol)
+    A = sparse.random_array((60, 200), density=0.01, rng=np.random.default_rng(0), format="csr")
+    task = get_problem(family, data=(A, np.arange(60) % 2), n=3, batch=2, lam=0.1)
+    options = {"compressor": "topk:3", "measures": ["loss", "grad_norm"], "x0": np.linspace(1, 2, 200)}
+    plan = make_plan(name, task, hyper_of(get_method(name)) | hyper, 9, **options)
+    assert (all_seeds.layout_of(plan, 3, keeps_bits=False).stretch > 1) == skips_columns
+    engine, rtol = ("auto", ROUNDING) if skips_columns else ("numpy", 0)
+    assert_same(*both_ways(name, task, hyper, engine, **options), rtol_of_states=rtol)
 
 
 def test_tiny_and_huge_losses_keep_their_digits():
