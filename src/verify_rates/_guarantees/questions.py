@@ -6,6 +6,7 @@ Each gets the public function and the further arguments of the call, which may c
 from __future__ import annotations
 
 import dataclasses
+import logging
 from collections.abc import Callable
 from typing import cast
 
@@ -15,6 +16,7 @@ from verify_rates._guarantees.assumptions import Unmet, class_of
 from verify_rates._guarantees.claim_bounds import MEASURES
 from verify_rates._guarantees.proofs.schedules import at_first_step
 from verify_rates._pricing.run_seconds import NETWORK_OPTIONS, RunClock, with_defaults
+from verify_rates._support.ignored_warning import warn_of_ignored
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._worker_weights import has_weights
@@ -35,7 +37,7 @@ def ask(
         raise UsageError("beside an experiment, give each further argument by its name, as steps=100.")
     name = function.__name__
     options = {{"n": "workers", "measures": "measure"}.get(key, key): value for key, value in options.items()}
-    settings = {one.name for one in dataclasses.fields(experiment)} | NETWORK_OPTIONS | {"lr", "delta"}
+    settings = {one.name for one in dataclasses.fields(experiment)} | NETWORK_OPTIONS | {"lr", "delta", "batch"}
     settings |= set(experiment._method.hyper._fields)
     settings -= OWN_ARGUMENTS.get(name, set())
     changes = {key: options.pop(key) for key in list(options) if key in settings}
@@ -43,6 +45,10 @@ def ask(
 
 
 def _simulate(_: Function, experiment: Experiment, options: dict[str, object]) -> object:
+    if experiment.arrival == "first" and (experiment.every or 1) > 1 and "every" not in experiment._chosen:
+        logging.getLogger("verify_rates").warning(
+            "warning: the first arrival is interpolated between the records, so it depends on every."
+        )
     return run(experiment, **options)
 
 
@@ -58,8 +64,15 @@ def _rate(rate: Function, experiment: Experiment, options: dict[str, object]) ->
     asked: dict[str, object] = {**of_run.arguments, "initial_value": of_run.start or 1.0}
     if not of_run.convex:  # that class has no mu
         asked.pop("mu", None)
-    if of_run.strongly_convex and experiment.measure in MEASURES and "measure" not in experiment._chosen:
-        asked["measure"] = experiment.measure
+    measure = None if "measure" in {*experiment._chosen, *options} else experiment.measure
+    if measure and isinstance(measure, tuple):  # the first one is timed
+        measure = measure[0]
+    if of_run.strongly_convex and measure in MEASURES:
+        asked["measure"] = measure
+    elif measure and measure != ("function_gap" if of_run.convex else "grad_norm"):
+        warn_of_ignored("rate bounds the usual measure of this class, and not the experiment's; measure= asks for one")
+    if experiment._open_rate and experiment.target != Experiment.target and not options.keys() & {"target", "rounds"}:
+        warn_of_ignored("rate does not tune for the experiment's target; vr.guarantee(e).experiment is tuned for it")
     answer = cast("Rate", rate(setup.method, in_numbers(experiment, dict(experiment.hyper)), **asked | options))
     if answer.ok or options.keys() & of_run.arguments.keys():  # then the user has chosen another class
         return answer

@@ -54,6 +54,7 @@ FAR_BEHIND = 2  # a larger learning rate whose mean is so many times slower than
 STALLED = 0.9  # a floor that keeps this share has stopped falling
 ETA_DIVISOR, LEAST_ETA = 5, 1e-4
 ALL_WORK, WORK_ON_MEANS, WORK_ON_LAST = 20, 9, 6  # in counted seconds; the last is for one proof
+WORK_ON_SCHEDULE = 30  # enough for four local steps; the work grows like the fifth power of their number
 WORK_UPWARDS = 10  # a comparison searches for several settings
 INCURABLE = (Obstacle.CONSENSUS, Obstacle.BOUNDED_STEP, Obstacle.GRADIENTS)  # by a smaller learning rate
 OUT_OF_WORK = "the search reached its limit of work; a given learning rate gets a longer one"
@@ -226,8 +227,11 @@ class _Search:
     def with_schedules(self, forms: list[Form], rounds: int | None, schedules: Mapping[str, object]) -> Bounds:
         """A step that changes with t has a bound only on its last iterate."""
         forms = [(measure, Take.LAST) for measure, _ in forms]
-        proved = prove_rate(self.setup, self.of_run, forms, rounds, schedules=schedules)
-        return Bounds({}, proved if proved.ok else None, None, why_no_bound(self.setup, proved))
+        target = self.target if 0 < self.target < math.inf else None
+        with at_most(WORK_ON_SCHEDULE):
+            proved = prove_rate(self.setup, self.of_run, forms, rounds, target, hasty=True, schedules=schedules)
+            return Bounds({}, proved if proved.ok else None, None, why_no_bound(self.setup, proved))
+        return Bounds({}, None, None, "the proof for this schedule reached its limit of work; `rate` has no such limit")
 
     def _averaged_thoroughly(self, gamma: float) -> Rate | None:
         """If the quick bound on the mean misses the target, a long round gets a second try."""
