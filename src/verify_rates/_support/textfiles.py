@@ -23,6 +23,15 @@ _MARKDOWN = re.compile(r"(\*\*|__|[*`])(?P<emphasised>.{1,200})\1|\[(?P<linked>[
 _STRAY = re.compile("[\udc80-\udcff]")  # bytes that are no UTF-8
 _BEYOND_ASCII = re.compile("[^\0-\x7f\udc80-\udcff]")
 _WINDOWS = {code: bytes([code]).decode("cp1252", "ignore") or chr(code) for code in range(128, 256)}  # none is lost
+_BINARY_FORMATS = {  # by their first bytes
+    (b"PK\x03\x04", b"\xd0\xcf\x11\xe0"): "a spreadsheet or an archive",
+    (b"PAR1\x15",): "a Parquet file",
+    (b"ARROW1\0",): "a Feather file",
+    (b"\x89HDF",): "an HDF5 file",
+    (b"\x93NUMPY",): "a NumPy file",
+    (b"\x80\x02", b"\x80\x03", b"\x80\x04", b"\x80\x05"): "a pickle",
+}
+_OTHER_COMPRESSIONS = (b"BZh", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd")  # bzip2, xz and Zstandard
 
 Row = tuple[int, list[str]]  # the number of the line, and its cells
 
@@ -40,8 +49,11 @@ def decoded(path: str | Path, what: str, most: int | None = MOST_BYTES) -> str:
         ) from None
     if most and len(raw) > most:
         raise UsageError(f"{path} has more than {most // 10**6} MB; give a shorter {what}.")
-    if raw.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
-        raise UsageError(f"{path} is a spreadsheet or an archive; save the {what} as CSV.")
+    for starts, kind in _BINARY_FORMATS.items():
+        if raw.startswith(starts):
+            raise UsageError(f"{path} is {kind}; save the {what} as CSV.")
+    if raw.startswith(_OTHER_COMPRESSIONS):
+        raise UsageError(f"{path} is compressed, but not by gzip; unpack it first.")
     return decode(raw)
 
 
