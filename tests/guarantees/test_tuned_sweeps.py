@@ -50,7 +50,8 @@ def test_compression_wins_on_a_slow_link_although_its_proof_loses(sweep):
 @slow
 def test_the_tuned_time_is_that_of_compare_and_can_be_repeated(sweep):
     setting = sweep["delta=0.1 bandwidth=100Mbit/s"]
-    (point,) = vr.compare(SPARSE, worst_case=False, jobs=1).studies[0].points
+    rivals = [SPARSE, SPARSE.replace(delta=1)]
+    (point,) = vr.compare(rivals, worst_case=False, jobs=1).studies[0].points
     assert setting.time_to()["tuned_seconds"] == pytest.approx(point.tuned)
     assert vr.simulate(setting.tuned).time_to()["simulated_seconds"] == pytest.approx(point.tuned)
     assert "tuned_steps" not in setting.time_to(0.5)
@@ -76,7 +77,7 @@ def test_the_conditions_stand_in_a_caption_that_can_be_left_out(sweep):
 
 @slow
 def test_without_tuning_the_legend_names_the_learning_rates(sweep):
-    untuned = sweep._without_tunings()
+    untuned = sweep._with_tunings({})
     rate = sweep["delta=0.1 bandwidth=100Mbit/s"].experiment.hyper["gamma"]
     assert legend_of(untuned.plot(x="bandwidth"))[0] == rf"delta=0.1, $\gamma$ = {rate:g}"
     assert "no ranking" in str(untuned) and "fastest" not in str(untuned)

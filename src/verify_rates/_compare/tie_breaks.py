@@ -11,7 +11,6 @@ contender is a method that the runs do not show to be slower than the fastest.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple, cast
@@ -22,7 +21,7 @@ from verify_rates._compare.work import divide_cores, run_in_processes, studies_k
 from verify_rates._pricing.axes import Link
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing
-from verify_rates._tuning.ranking import SEED_FACTORS, WIDE, fastest, is_undecided
+from verify_rates._tuning.ranking import SEED_FACTORS, most_uncertain
 from verify_rates._tuning.runs.entrant import Entrant
 
 with later():
@@ -89,16 +88,9 @@ def _most_uncertain(points: Mapping[_Slot, Point], done: set[_Slot]) -> Iterator
     for link in dict.fromkeys(slot.link for slot in points):
         slots = [slot for slot in points if slot.link == link]
         rivals = [points[slot] for slot in slots]
-        contenders = [slots[index] for index in fastest(rivals)]
-        # If the order is undecided, every interval is worth narrowing.  Otherwise only a wide one is.
-        min_width = 1 if is_undecided(rivals) else WIDE
-        uncertain = [slot for slot in contenders if slot not in done and _interval_ratio(points[slot]) > min_width]
-        if uncertain:
-            yield max(uncertain, key=lambda slot: _interval_ratio(points[slot]))
-
-
-def _interval_ratio(point: Point) -> float:
-    return point.tuned_high / point.tuned_low if point.tuned_low > 0 else math.nan
+        index = most_uncertain(rivals, done=[slots.index(slot) for slot in slots if slot in done])
+        if index is not None:
+            yield slots[index]
 
 
 def _identify_run(point: Point) -> tuple[int, float, float]:

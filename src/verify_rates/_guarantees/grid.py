@@ -32,6 +32,9 @@ AMOUNTS: dict[str, Callable[[str | float, str], float]] = {
     "encode": units.seconds,
     "size": units.size_bytes,
 }
+# These change the question or how it is measured, so their values do not compete.
+OF_THE_TASK = frozenset({"problem", "data", "x0", "target", "measure", "arrival", "steps", "seed", "seeds", "engine"})
+Place = tuple[tuple[str, str], ...]  # the varied quantities that rivals share, each with its value as a text
 
 
 class Setting(NamedTuple):
@@ -57,6 +60,11 @@ class Setting(NamedTuple):
     @property
     def name_of_runs(self) -> str:
         return " ".join(label for name, label in self.labels.items() if name not in self.of_network)
+
+    @property
+    def place(self) -> Place:
+        """Settings are rivals if they share it: their network, and their task."""
+        return tuple((name, self.typed(name)) for name in self.labels if name in OF_THE_TASK | self.of_network)
 
     def typed(self, name: str) -> str:
         return self.labels[name].removeprefix(f"{name}=")

@@ -21,13 +21,13 @@ from verify_rates._guarantees.claim_bounds import read_claim, require_comparable
 from verify_rates._guarantees.claims.beyond_runs import judge_beyond_runs
 from verify_rates._guarantees.curves import find_guarantee, in_one_quantity
 from verify_rates._guarantees.defaults import remark_on_defaults
-from verify_rates._guarantees.grid import Setting, read_settings, short_name
+from verify_rates._guarantees.grid import Place, Setting, read_settings, short_name
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.run_budget import affordable_steps
 from verify_rates._guarantees.tuned_bound import Bounds
 from verify_rates._pricing.run_seconds import with_defaults
 from verify_rates._support.progress import best, doing, shown
-from verify_rates._tuning.pending import PendingTuning
+from verify_rates._tuning.pending import PendingTuning, Tunings
 from verify_rates._tuning.tuned_runs import TuningQuestion
 from verify_rates._work.fingerprints import names_in
 from verify_rates._work.process_pool import Pool
@@ -177,17 +177,16 @@ class Job:
         pool = Pool(self.jobs, self.scheduler, names_in(*parts))
         by_runs = judge_beyond_runs(self._check_all(asked, pool), self.claim)
         shown_runs = in_one_quantity(by_runs)
-        tunings = self._plan_tunings(asked, shown_runs) if len(by_runs) == len(asked) else {}
         finished = {one.name: one for one in settings if one.name_of_runs in by_runs}
 
         def for_each_setting(answers: Mapping[str, Guarantee]) -> dict[str, Guarantee]:
-            return {
-                name: _on_network(answers[one.name_of_runs], one.experiment)._with_tuning(tunings.get(one.name_of_runs))
-                for name, one in finished.items()
-            }
+            return {name: _on_network(answers[one.name_of_runs], one.experiment) for name, one in finished.items()}
 
         unfinished = tuple(one.name for one in settings if one.name not in finished)
-        return Guarantees(for_each_setting(by_runs), for_each_setting(shown_runs), finished, unfinished, pool)
+        answers = Guarantees(for_each_setting(by_runs), for_each_setting(shown_runs), finished, unfinished)
+        has_open_rate = any(_with_own_values(one)._open_rate for one in asked.values())
+        wants_tuning = (has_open_rate and len(asked) > 1) if self.tune is None else self.tune
+        return _with_pending_tunings(answers, pool) if wants_tuning and not unfinished else answers
 
     def _check_all(self, asked: Mapping[str, Experiment], pool: Pool) -> dict[str, Guarantee]:
         # Processes that share the settings take one thread each.
@@ -206,26 +205,6 @@ class Job:
         """Where methods vary, a claim goes with its own, and the others have our bounds alone."""
         others = {one._method.name for one in among} - {experiment._method.name}
         return replace(self, claim=None) if self.claim and self.claim.method in others else self
-
-    def _plan_tunings(
-        self, asked: Mapping[str, Experiment], shown_runs: Mapping[str, Guarantee]
-    ) -> dict[str, PendingTuning]:
-        """Say for which measure, and within which limit, each setting is to be tuned.  Nothing runs yet."""
-        if not (len(asked) > 1 if self.tune is None else self.tune):
-            return {}
-        tunings = {}
-        for name, answer in shown_runs.items():
-            given = {key: value for key, value in asked[name]._given_hyper.items() if key not in asked[name]._chosen}
-            max_steps = affordable_steps(answer.history, every_step=False) // RUNS_OF_A_TUNING
-            question = TuningQuestion(
-                replace(asked[name], hyper=given),
-                setup_of(answer.history),
-                answer._timed_measure,
-                max(max_steps, USUAL_STEPS),
-            )
-            tunings[name] = PendingTuning(question)
-        has_open_rate = any(tuning.question.asked._open_rate for tuning in tunings.values())
-        return tunings if self.tune or has_open_rate else {}
 
     def _refuse_mistakes(self, experiment: Experiment) -> None:
         """A typo in the last setting should not wait for the proofs of the others."""
@@ -252,6 +231,27 @@ class Job:
             _choices=choices,
             _may_run_covered=self.may_run_covered and not asked._open_rate,  # that search has been made
         )
+
+
+def _with_own_values(experiment: Experiment) -> Experiment:
+    """Leave the hyper-parameters open again that an earlier call has chosen."""
+    given = {name: value for name, value in experiment._given_hyper.items() if name not in experiment._chosen}
+    return replace(experiment, hyper=given)
+
+
+def _with_pending_tunings(answers: Guarantees, pool: Pool) -> Guarantees:
+    """Say for which measure, and within which limit, each setting is to be tuned.  Nothing runs yet."""
+    questions: dict[str, TuningQuestion] = {}
+    races: dict[Place, dict[str, History]] = {}
+    for name, setting in answers._settings.items():
+        answer = answers._shown[name]
+        max_steps = max(affordable_steps(answer.history, every_step=False) // RUNS_OF_A_TUNING, USUAL_STEPS)
+        asked, setup = _with_own_values(setting.experiment), setup_of(answer.history)
+        questions[setting.name_of_runs] = TuningQuestion(asked, setup, answer._timed_measure, max_steps)
+        races.setdefault(setting.place, {})[setting.name_of_runs] = answer.history
+    tunings = Tunings(questions, list(races.values()), pool)
+    pending = {name: PendingTuning(tunings, setting.name_of_runs) for name, setting in answers._settings.items()}
+    return answers._with_tunings(pending)
 
 
 def _on_network(answer: Guarantee, asked: Experiment) -> Guarantee:

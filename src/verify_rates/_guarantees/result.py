@@ -21,8 +21,8 @@ from verify_rates._guarantees.tuned_bound import MEAN_MUST_GAIN
 from verify_rates._guarantees.verdict import NO_BOUND, Finding, Verdict, name_runs
 from verify_rates._support import views
 from verify_rates._support.plain_data import Plain, plain
-from verify_rates._tuning.pending import PendingTuning, finish_tunings
-from verify_rates._work.process_pool import Pool
+from verify_rates._tuning.pending import PendingTuning
+from verify_rates._tuning.tuned_runs import TunedRuns
 from verify_rates.solvers._copies import Packed
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory._lyapunov.rate_result import Rate
@@ -240,7 +240,6 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
     _shown: dict[str, Guarantee]  # their bounds on one quantity, for a table or a figure
     _settings: dict[str, Setting]
     _unfinished: tuple[str, ...] = ()
-    _pool: Pool = field(default_factory=Pool)
 
     def __getitem__(self, name: str) -> Guarantee:
         in_full = {short_name(key): key for key in self._answers}
@@ -260,12 +259,13 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
             return Verdict.CONTRADICTED
         return Verdict.PASSED if verdicts == {Verdict.PASSED} and not self._unfinished else Verdict.INCONCLUSIVE
 
-    def _finish_tunings(self) -> None:
-        finish_tunings((one._tuning for one in self.values() if one._tuning), self._pool)
+    def _finish_tunings(self) -> list[TunedRuns]:
+        return [one._tuning.runs for one in self.values() if one._tuning]
 
-    def _without_tunings(self) -> Guarantees:
+    def _with_tunings(self, tunings: Mapping[str, PendingTuning]) -> Guarantees:
         answers, shown = (
-            {name: one._with_tuning(None) for name, one in group.items()} for group in (self._answers, self._shown)
+            {name: one._with_tuning(tunings.get(name)) for name, one in group.items()}
+            for group in (self._answers, self._shown)
         )
         return replace(self, _answers=answers, _shown=shown)
 

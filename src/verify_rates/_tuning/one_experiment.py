@@ -7,6 +7,7 @@ so the fewest steps are the fewest seconds on every network.
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from dataclasses import asdict, replace
 
 from verify_rates._experiment.parts import as_run
@@ -22,7 +23,6 @@ from verify_rates._tuning.question.entries import Entry, read_entry
 from verify_rates._tuning.question.experiments import MIN_SEEDS
 from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.problems import read_tasks
-from verify_rates._tuning.ranking import SEED_FACTORS, WIDE
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.remarks import explain_shortfall, warn_of_brief_runs
 from verify_rates._tuning.runs.step_size_search import HORIZON_GROWTH, Ending, Tuned, guess_start, measure_step_size
@@ -35,20 +35,43 @@ from verify_rates.solvers.compressors._two_way import TwoWay
 LUCKY_SEEDS = "Warning: some tuned runs miss the target with more seeds, so their time is doubtful"
 
 
-@one_thread()
 def tune_experiment(question: TuningQuestion) -> TunedRuns:
-    """Return the tuned runs, from the cache if possible.  If the tuner cannot take the experiment, they say why."""
-    asked = question.asked
-    key = [repr(asked.hyper), asked.seeds, asked.seed, str(asked.engine), asked.target]
+    """Return the tuned runs.  If the tuner cannot take the experiment, they say why."""
     try:
-        store = store_of_setup("tunings", question.setup.as_it_ran())
-        return TunedRuns(**store.get([*key, question.measure, question.max_steps], lambda: asdict(_tune(question))))
+        return _kept(question, "tuning", lambda: _tune(question))
     except (Unsupported, UsageError) as why:
         return TunedRuns(shortfall=str(why).rstrip("."))
 
 
+def with_more_seeds(question: TuningQuestion, known: TunedRuns, factor: int) -> TunedRuns:
+    """Measure the tuned runs again, with so many times the usual seeds."""
+
+    def measure() -> TunedRuns:
+        entrant = _make_entrant(question)
+        entrant = replace(entrant, plan=replace(entrant.plan, seeds=factor * entrant.plan.seeds))
+        choice = entrant.mildest | {name: value for name, value in known.hyper.items() if name != "gamma"}
+        tuner = Tuner(entrant)
+        if "gamma" in question.asked.hyper:
+            tuned = _measure_given_rate(entrant, question)
+        else:
+            tuned = tuner.measure_again(choice, known.hyper["gamma"], known.steps, length=known.steps)
+        if tuned.ending is not Ending.REACHED:
+            return replace(known, doubts=[*known.doubts, LUCKY_SEEDS])
+        return replace(_as_data(entrant, tuner, choice, tuned), doubts=known.doubts)
+
+    return _kept(question, [asdict(known), factor], measure)
+
+
+@one_thread()
+def _kept(question: TuningQuestion, what: object, compute: Callable[[], TunedRuns]) -> TunedRuns:
+    asked = question.asked
+    key = [what, repr(asked.hyper), repr(asked.seeds), asked.seed, str(asked.engine), asked.target]
+    store = store_of_setup("tunings", question.setup.as_it_ran())
+    return TunedRuns(**store.get([*key, question.measure, question.max_steps], lambda: asdict(compute())))
+
+
 def _tune(question: TuningQuestion) -> TunedRuns:
-    entrant, doubts = _make_entrant(question), []
+    entrant = _make_entrant(question)
     (link,) = entrant.plan.links
     if "gamma" in question.asked.hyper:
         choice, tuner = entrant.mildest, Tuner(entrant)
@@ -58,14 +81,6 @@ def _tune(question: TuningQuestion) -> TunedRuns:
         search.tune()
         tuner = search.tuners[link]
         choice, tuned = search.best_on(search.spaces[link])
-        for factor in SEED_FACTORS if question.asked.seeds is None else ():
-            low, high = tuned.convergence.interval
-            if high > WIDE * low:
-                again = _with_more_seeds(entrant, choice, tuned, factor)
-                if again.ending is Ending.REACHED:
-                    tuned = again
-                else:
-                    doubts.append(LUCKY_SEEDS)
 
     if tuned.ending is not Ending.REACHED:
         steps = math.nan if tuned.ending in (Ending.CUT, Ending.STALLS) else math.inf
@@ -73,6 +88,10 @@ def _tune(question: TuningQuestion) -> TunedRuns:
         if "gamma" in question.asked.hyper and tuned.ending is Ending.DIVERGES:
             shortfall = "at the given learning rate, the runs diverge or leave the target"
         return TunedRuns(steps, least_steps=tuned.horizon, shortfall=shortfall)
+    return _as_data(entrant, tuner, choice, tuned)
+
+
+def _as_data(entrant: Entrant, tuner: Tuner, choice: Choice, tuned: Tuned) -> TunedRuns:
     outer = {setting.name: choice[setting.name] for setting in entrant.entry.settings if setting.is_tuned}
     run = tuned.convergence.run
     return TunedRuns(
@@ -80,13 +99,8 @@ def _tune(question: TuningQuestion) -> TunedRuns:
         tuned.convergence.interval,
         hyper={"gamma": tuned.gamma, **outer},
         run={**tuner.describe_run(choice, tuned), "seeds": run.seeds, "seed": run.seed},
-        doubts=[*doubts, *warn_of_brief_runs(entrant, [(choice, tuned)])],
+        doubts=list(warn_of_brief_runs(entrant, [(choice, tuned)])),
     )
-
-
-def _with_more_seeds(entrant: Entrant, choice: Choice, tuned: Tuned, factor: int) -> Tuned:
-    tuner = Tuner(replace(entrant, plan=replace(entrant.plan, seeds=factor * entrant.plan.seeds)))
-    return tuner.measure_again(choice, tuned.gamma, tuned.convergence.steps, length=tuned.horizon)
 
 
 def _measure_given_rate(entrant: Entrant, question: TuningQuestion) -> Tuned:

@@ -3,31 +3,71 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import NamedTuple
 
 from verify_rates._experiment.record import Experiment
+from verify_rates._experiment.runs import clock_of_runs
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import doing, shown
+from verify_rates._tuning.ranking import SEED_FACTORS, most_uncertain
 from verify_rates._tuning.tuned_runs import TunedRuns, TuningQuestion
 from verify_rates._work.process_pool import Pool
+from verify_rates.solvers._engine.history import History
 
 with later():
-    from verify_rates._tuning.one_experiment import tune_experiment
+    from verify_rates._tuning.one_experiment import tune_experiment, with_more_seeds
 
 
 @dataclass(eq=False)
-class PendingTuning:
-    """The settings that differ only in their network share one."""
+class Tunings:
+    """Those of one sweep, by the names of their runs.
 
-    question: TuningQuestion
-    _found: TunedRuns | None = None
+    Each of the ``races`` has the rivals on one network, with runs that know this network.
+    """
+
+    questions: Mapping[str, TuningQuestion]
+    races: Sequence[Mapping[str, History]]
+    pool: Pool
+
+    @cached_property
+    def found(self) -> dict[str, TunedRuns]:
+        """All are made together, since the seeds that one needs depend on its rivals."""
+        names = list(self.questions)
+        with shown("guarantee"):
+            found = {names[index]: runs for index, runs in self.pool.map(_tune, list(self.questions.values()))}
+            for factor in SEED_FACTORS:
+                done = {name for name in names if self.questions[name].asked.seeds is not None}
+                while uncertain := set(self._most_uncertain(found, done)):
+                    doing("more seeds, since a first place is open")
+                    found |= {name: with_more_seeds(self.questions[name], found[name], factor) for name in uncertain}
+                    done |= uncertain
+        return found
+
+    def _most_uncertain(self, found: Mapping[str, TunedRuns], done: set[str]) -> Iterator[str]:
+        for race in self.races:
+            names = list(race)
+            times = [found[name].on(clock_of_runs(race[name])) for name in names]
+            index = most_uncertain(times, done=[names.index(name) for name in names if name in done])
+            if index is not None:
+                yield names[index]
+
+
+class PendingTuning(NamedTuple):
+    """One among them.  The settings that differ only in their network share it."""
+
+    among: Tunings
+    name: str
+
+    @property
+    def question(self) -> TuningQuestion:
+        return self.among.questions[self.name]
 
     @property
     def runs(self) -> TunedRuns:
-        finish_tunings([self], Pool(jobs=1))
-        assert self._found is not None
-        return self._found
+        return self.among.found[self.name]
 
     @property
     def has_given_rate(self) -> bool:
@@ -41,13 +81,6 @@ class PendingTuning:
         changes: dict = {"measure": self.question.measure, "arrival": "first", "until": None, **runs.run}
         tuned = replace(asked, hyper={**runs.hyper, **asked.hyper}, network=other.network, **changes)
         return tuned._with_choices({*runs.run, *runs.hyper} - set(asked.hyper))
-
-
-def finish_tunings(tunings: Iterable[PendingTuning], pool: Pool) -> None:
-    if waiting := [one for one in dict.fromkeys(tunings) if one._found is None]:
-        with shown("guarantee"):
-            for index, found in pool.map(_tune, [one.question for one in waiting]):
-                waiting[index]._found = found
 
 
 def _tune(question: TuningQuestion) -> TunedRuns:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 import statistics
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Protocol
 
 from verify_rates._support.lazy_imports import later
@@ -72,3 +72,15 @@ def tied(points: Sequence[Time]) -> tuple[int, ...]:
 def is_undecided(points: Sequence[Time]) -> bool:
     """Return whether a method is far behind the fastest, but their intervals overlap."""
     return tied(points) != fastest(points)
+
+
+def most_uncertain(points: Sequence[Time], done: Collection[int]) -> int | None:
+    """Return the contender that should get more seeds next, unless it is ``done``; None if the first place is clear."""
+    # If the order is undecided, every interval is worth narrowing.  Otherwise only a wide one is.
+    min_width = 1 if is_undecided(points) else WIDE
+    widths = {index: _interval_ratio(points[index]) for index in fastest(points) if index not in done}
+    return max((index for index in widths if widths[index] > min_width), key=widths.__getitem__, default=None)
+
+
+def _interval_ratio(point: Time) -> float:
+    return point.tuned_high / point.tuned_low if point.tuned_low > 0 else math.nan

@@ -5,8 +5,10 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
+from typing import NamedTuple
 
 from verify_rates._experiment.record import Experiment
+from verify_rates._pricing.run_seconds import RunClock
 from verify_rates.solvers._engine.history import Setup
 
 
@@ -48,3 +50,20 @@ class TunedRuns:
     least_steps: float = 0
     shortfall: str = ""
     doubts: Sequence[str] = ()
+
+    def on(self, clock: RunClock | None) -> TunedTime:
+        """Return their seconds, or without a network their steps."""
+        low, high = self.interval
+        if clock is None or not math.isfinite(self.steps):
+            return TunedTime(self.steps, low, high, ())
+        seconds = clock.seconds_after
+        return TunedTime(seconds(self.steps), seconds(low), seconds(high), clock.seconds_by_start(self.steps))
+
+
+class TunedTime(NamedTuple):
+    """A time as ``ranking`` reads it."""
+
+    tuned: float
+    tuned_low: float
+    tuned_high: float
+    tuned_by_start: Sequence[float]

@@ -8,7 +8,6 @@ from contextlib import suppress
 import numpy as np
 import pytest
 from click.testing import CliRunner
-from matplotlib.figure import Figure
 
 import verify_rates as vr
 from verify_rates._plots.data import accuracy_arguments, data_time_to_accuracy
@@ -70,7 +69,7 @@ def test_a_comparison_a_plot_and_a_time_line_agree_on_a_random_network(name, col
 def test_a_plan_its_map_a_plot_and_the_command_charge_the_download(collective, seconds):
     plan = vr.plan("dd_ef_sgd", over={"tau": [4], "delta": [0.1]}, collective=collective, **ASKED)
     run = vr.simulate("dd_ef_sgd", "quadratic(n=4, d=30)", {"gamma": 0.02, "tau": 4}, compressor="topk:10%", steps=1)
-    axes = run.plot(ax=Figure().subplots(), x="seconds", network=NETWORK | {"collective": collective})
+    axes = run.plot(x="seconds", network=NETWORK | {"collective": collective}).axes[0]
     command = ["timeline", "dd_ef_sgd", "tau=4", "--compressor", "topk:10%", "--workers", "4", *OPTIONS, "--json"]
     printed = CliRunner().invoke(main, [*command, "--collective", collective or "none"]).stdout
     prices = [
@@ -81,7 +80,7 @@ def test_a_plan_its_map_a_plot_and_the_command_charge_the_download(collective, s
     ]
     assert prices == pytest.approx([seconds] * len(prices))
     assert ("every transfer of ring" if collective else "the download of 3 messages") in str(plan)
-    assert axes.get_xlabel().splitlines()[0] == f"simulated seconds (50 MB model, {collective or 'ideal server'})"
+    assert f"50 MB model, {collective or 'ideal server'}" in " ".join(axes.figure.get_supxlabel().split())
 
 
 @pytest.mark.slow

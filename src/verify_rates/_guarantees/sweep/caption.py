@@ -61,6 +61,9 @@ def _on_times(answers: Guarantees, timings: Timings) -> Iterator[str]:
         if unproved:
             names = dict.fromkeys(short_name(answers._settings[name].name_of_runs) for name in unproved)
             yield f"No time is proved for {join_with_and(names)}."
+    outer = (name for name, one in timings.items() if one.tuned and len(one.tuned.hyper) > 1)
+    if names := dict.fromkeys(short_name(answers._settings[name].name_of_runs) or "the method" for name in outer):
+        yield f"The outer learning rate of {join_with_and(names)} is tuned too."
     yield from warn_of_tuning(answers, timings)
 
 

@@ -8,7 +8,6 @@ from __future__ import annotations
 import html
 from collections.abc import Iterator, Mapping, Sequence
 
-from verify_rates._experiment.times import describe_goal
 from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.grid import Setting, short_name
 from verify_rates._guarantees.report import (
@@ -20,14 +19,12 @@ from verify_rates._guarantees.report import (
     warn_of_one_seed,
 )
 from verify_rates._guarantees.result import Guarantee, Guarantees
-from verify_rates._guarantees.sweep.caption import describe_mean
-from verify_rates._guarantees.sweep.rows import learning_rate_of
+from verify_rates._guarantees.sweep.tables import list_prices, make_tables
 from verify_rates._guarantees.sweep.winners import Timings, describe_winners, timings_of, warn_of_tuning, was_tuned
-from verify_rates._guarantees.timing import KINDS, Timing
+from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict, name_runs
-from verify_rates._pricing.number_formats import format_number
 from verify_rates._support.lists import join_with_and
-from verify_rates._support.screen import COLUMNS, Table, in_columns, paragraphs
+from verify_rates._support.screen import in_columns, paragraphs
 
 
 def _headline(answers: Guarantees) -> str:
@@ -49,58 +46,6 @@ def _headline(answers: Guarantees) -> str:
     return f"Inconclusive: {passed} of {total} settings pass the test against {bound}."
 
 
-def _tables(timings: Timings) -> dict[str, Table]:
-    """Return a table for each quantity that is timed, by its title.  Mostly there is one."""
-    is_weighted = any(timing.answer._is_weighted for timing in timings.values())
-    is_tuned = any(map(was_tuned, timings.values()))
-    groups: dict[str, dict[str, Timing]] = {}
-    for name, timing in timings.items():
-        goal = timing.goal(is_weighted=is_weighted)
-        if is_tuned and timing.answer.running_mean:
-            mean = describe_mean(is_weighted=is_weighted)
-            goal = f"{describe_goal(timing.measure, timing.share)} (tuned: last iterate; others: {mean})"
-        groups.setdefault(f"{goal}:", {})[name] = timing
-    return {goal: _table(group, is_tuned=is_tuned) for goal, group in groups.items()}
-
-
-def _table(timings: Timings, *, is_tuned: bool) -> Table:
-    """Each learning rate stands before the times that it gives.  Without a bound, a tuned run says all."""
-    checked = {name: one for name, one in timings.items() if one.answer.ok or one.answer.claim or not was_tuned(one)}
-    kinds = [kind for kind in KINDS if kind == "proved" or any(kind in one.kinds for one in checked.values())]
-    is_bounded = is_tuned and all(one.answer.ok for one in checked.values())
-    titles = ["under the bound" if kind == "simulated" and is_bounded else kind for kind in kinds]
-    rows = []
-    for name, timing in timings.items():
-        row = [f"  {short_name(name)}"]
-        if is_tuned:
-            row += [_format_rate(timing.tuned.hyper if timing.tuned else {}), timing.tuned_time]
-        row.append(_format_rate(learning_rate_of(timing.answer)) if name in checked else "")
-        known = timing.kinds if name in checked else ["proved"]
-        rows.append([*row, *(timing.time(kind) if kind in known else "" for kind in kinds)])
-    table = Table(["  setting", *(["lr", "tuned"] if is_tuned else []), "lr", *titles], rows)
-    if max(map(len, str(table).splitlines())) <= COLUMNS or not all(one.clock for one in timings.values()):
-        return table
-    header = [f"{title} (steps)" if title in ("tuned", "simulated") else title for title in table.header]
-    return Table(header, [[cell.replace(" steps)", ")") for cell in row] for row in rows])
-
-
-def _format_rate(values: Mapping[str, float | list[float]]) -> str:
-    rate = next(iter(values.values()), None)
-    if rate is None:
-        return ""
-    return "varies" if isinstance(rate, list) else f"{rate:.3g}"
-
-
-def _prices(timings: Timings) -> list[str]:
-    rows = []
-    for name, timing in timings.items():
-        if timing.clock:
-            parts = timing.clock.parts.values()
-            price = f"{format_number(sum(parts))} s = {' + '.join(map(format_number, parts))}"
-            rows.append([f"  {short_name(name)}", price])
-    return [str(Table(["  setting", "step = compute + latency + bandwidth"], rows))] if rows else []
-
-
 def _warnings(answers: Guarantees, timings: Timings) -> list[str]:
     headline = _headline(answers)
     of_runs, of_networks = {}, {}
@@ -110,6 +55,10 @@ def _warnings(answers: Guarantees, timings: Timings) -> list[str]:
         of_runs[setting.name_of_runs] = [*on_verdict, *_on_values(answer, setting, timing)]
         if timing.clock:
             of_networks[name] = list(timing.clock.describe_network(timing.longest, setting.labels))
+    # A method that compresses adds a clause to the first sentence, which then serves the others too.
+    prices = [sentences[0] for sentences in of_networks.values()]
+    for sentences in of_networks.values():
+        sentences[0] = max((one for one in prices if one.startswith(sentences[0].removesuffix("."))), key=len)
     unfinished = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
     on_networks = _said_once(of_networks, answers._settings)
     return [*unfinished, *warn_of_tuning(answers, timings), *_said_once(of_runs, {}), *on_networks]
@@ -172,7 +121,7 @@ def _said_once(sentences: Mapping[str, Sequence[str]], settings: Mapping[str, Se
 def describe_settings(answers: Guarantees) -> str:
     timings = timings_of(answers)
     opening = map(in_columns, [_headline(answers), *describe_winners(answers, timings)])
-    tables = [f"{in_columns(goal)}\n{table}" for goal, table in _tables(timings).items()]
+    tables = [f"{in_columns(goal)}\n{table}" for goal, table in make_tables(answers, timings).items()]
     return paragraphs(opening, tables, map(in_columns, _warnings(answers, timings)))
 
 
@@ -180,12 +129,14 @@ def describe_in_detail(answers: Guarantees) -> str:
     timings = timings_of(answers)
     said = _warnings(answers, timings)
     remarks = [in_columns(remark) for remark in _remarks(answers, timings) if remark not in said]
-    return paragraphs([describe_settings(answers)], remarks, _prices(timings))
+    return paragraphs([describe_settings(answers)], remarks, list_prices(timings))
 
 
 def cell_of_settings(answers: Guarantees) -> str:
     timings = timings_of(answers)
     opening = [f"<b>{html.escape(_headline(answers))}</b>", *map(html.escape, describe_winners(answers, timings))]
-    tables = "".join(f"<p>{html.escape(goal)}</p>{table.html()}" for goal, table in _tables(timings).items())
+    tables = "".join(
+        f"<p>{html.escape(goal)}</p>{table.html()}" for goal, table in make_tables(answers, timings).items()
+    )
     warnings = "<br>".join(map(html.escape, _warnings(answers, timings)))
     return f"<p>{'<br>'.join(opening)}</p>{tables}<p>{warnings}</p>"

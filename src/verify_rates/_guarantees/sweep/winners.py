@@ -10,7 +10,7 @@ import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from verify_rates._guarantees.grid import Setting, short_name
+from verify_rates._guarantees.grid import Place, Setting, short_name
 from verify_rates._guarantees.result import Guarantees
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
@@ -18,13 +18,10 @@ from verify_rates._pricing.number_formats import format_range, format_ratio
 from verify_rates._support.lists import join_with_and
 from verify_rates._tuning.ranking import TIE, fastest, is_undecided
 
-# These change the question or how it is measured, so their values do not compete.
-OF_THE_TASK = frozenset({"problem", "data", "x0", "target", "measure", "arrival", "steps", "seed", "seeds", "engine"})
 NO_RANKING = "The learning rates are not tuned by runs, so this is no ranking."
 SAME_COMPUTE = "Warning: every batch is charged the same time, whatever its size; vary accumulate to charge for it."
 
 Timings = Mapping[str, Timing]
-Place = tuple[tuple[str, str], ...]  # the varied quantities that rivals share, each with its value as a text
 
 
 class Rival(NamedTuple):
@@ -43,8 +40,7 @@ Races = Mapping[Place, Sequence[Rival]]
 
 
 def timings_of(answers: Guarantees) -> dict[str, Timing]:
-    """Return the times that tables and figures show.  This makes the tuned runs, if they are still due."""
-    answers._finish_tunings()
+    """Return the times that tables and figures show."""
     return {name: Timing(shown) for name, shown in answers._shown.items()}
 
 
@@ -53,20 +49,12 @@ def was_tuned(timing: Timing) -> bool:
     return bool(timing.tuned and (timing.tuned.hyper or timing.tuned.least_steps))
 
 
-def _place_of(setting: Setting) -> Place:
-    return tuple((name, setting.typed(name)) for name in setting.labels if name in OF_THE_TASK | setting.of_network)
-
-
 def _as_rival(setting: Setting, timing: Timing) -> Rival:
-    tuned, shared = timing.tuned, dict(_place_of(setting))
+    tuned, shared = timing.tuned, dict(setting.place)
     assert tuned is not None
-    low, high = map(timing.duration, tuned.interval)
     return Rival(
         short_name(" ".join(label for name, label in setting.labels.items() if name not in shared)),
-        timing.duration(tuned.steps),
-        low,
-        high,
-        timing.clock.seconds_by_start(tuned.steps) if timing.clock and math.isfinite(tuned.steps) else (),
+        *tuned.on(timing.clock),
         timing.duration(tuned.least_steps) if math.isnan(tuned.steps) else math.inf,
         timing.duration(timing.steps["proved"]),
     )
@@ -76,7 +64,7 @@ def describe_winners(answers: Guarantees, timings: Timings) -> list[str]:
     """Return the sentences on the tuned runs, and then those on the proofs.  Without rivals there are none."""
     groups: dict[Place, list[str]] = {}
     for name, setting in answers._settings.items():
-        groups.setdefault(_place_of(setting), []).append(name)
+        groups.setdefault(setting.place, []).append(name)
     if all(len(names) == 1 for names in groups.values()):
         return []
     if not any(map(was_tuned, timings.values())):

@@ -98,7 +98,7 @@ class Output:
         try:
             answers._finish_tunings()
         except KeyboardInterrupt:  # the verdict needs no tuning
-            self.show_guarantees(answers._without_tunings())
+            self.show_guarantees(answers._with_tunings({}))
             raise
         if self.csv:
             answers.to_csv(self.csv)
