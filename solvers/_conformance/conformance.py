@@ -29,6 +29,7 @@ from verify_rates.solvers._conformance.adapters import (
 from verify_rates.solvers._conformance.comparison.bench import SAMPLING, Bench, Case
 from verify_rates.solvers._conformance.comparison.comparison import DOUBLE, Comparison
 from verify_rates.solvers._conformance.comparison.coverage import ILLEGAL, MOST_STEPS, Lengths, Option, cover, lengths
+from verify_rates.solvers._conformance.comparison.draws import ADVICE, DRAWS, fault_despite_draws, lacks_draws
 from verify_rates.solvers._conformance.comparison.precision import format_of, in_doubles
 from verify_rates.solvers._conformance.comparison.repairs import repair
 from verify_rates.solvers._conformance.comparison.verdicts import agreement_told, difference_told, telling, worst_of
@@ -57,7 +58,8 @@ class Conformance(Plain):
     tolerance : the error that rounding may cause.
     step, worker : the gradients that were used before the first difference, and whose it is; None if there is none.
     repair : hyper-parameters of the method with which the code conforms, if a search finds some.
-    blind : hyper-parameters in which a difference would not have been seen.  With one, the answer is inconclusive.
+    blind : what could not be compared, such as hyper-parameters in which a difference would not have been seen.
+        With one, the answer is inconclusive.
     """
 
     text: str
@@ -263,6 +265,13 @@ def _answer(bench: Bench, runs: _Runs) -> Conformance:
 
 def _difference(bench: Bench, comparisons: Sequence[Comparison], *remarks: str) -> Conformance:
     own = next(comparison for comparison in comparisons if comparison.wrong)
-    first, change = own.wrong[0], repair(bench, comparisons)
+    first = own.wrong[0]
+    if lacks_draws(bench, own):
+        reason = fault_despite_draws(bench, own)
+        if reason is None:
+            text = f"inconclusive: the code may draw other random messages than {bench.method.name}.\n  {ADVICE}"
+            return Conformance(text, own.errors[first], own.tolerance, blind=(DRAWS,))
+        remarks = (*remarks, reason, ADVICE)
+    change = repair(bench, comparisons)
     text = "\n  ".join([*difference_told(bench, comparisons, change), *remarks])
     return Conformance(text, own.errors[first], own.tolerance, first.step, first.worker, change)

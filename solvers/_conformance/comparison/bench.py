@@ -20,7 +20,8 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import require_memory
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._conformance.adapters import Code, records, with_clients
+from verify_rates.solvers._conformance.adapters import Code, has_model, records, with_clients
+from verify_rates.solvers._conformance.comparison.alignment import align_models
 from verify_rates.solvers._conformance.comparison.comparison import Comparison
 from verify_rates.solvers._conformance.loops import ROUNDOFF, Record, Script, Word
 from verify_rates.solvers._conformance.model import Layout, Model
@@ -162,7 +163,8 @@ class Bench:
         if trial.weighted and comparison.wrong:
             plain = replace(comparison, trial=replace(trial, weighted=False))
             return comparison if plain.wrong else plain
-        return comparison
+        # Only a user's loop chooses when it yields.
+        return comparison if has_model(self.code) else align_models(comparison)
 
 
 class _Messages:
