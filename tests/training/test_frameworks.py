@@ -212,6 +212,8 @@ def check_lightnings_options(folder):
     for refused in (callbacks.StochasticWeightAveraging(0.1), callbacks.LearningRateFinder()):
         with pytest.raises(vr.UsageError, match=type(refused).__name__):
             fit_line(1, [refused], default_root_dir=folder)
+    with pytest.raises(vr.UsageError, match="val_check_interval"):
+        fit_line(1, val_check_interval={"hours": 1})
 
 
 def check_hugging_faces_options(folder):
