@@ -7,6 +7,7 @@ import os
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from pathlib import Path
 from typing import TypeGuard
 
 from verify_rates.errors import UsageError
@@ -14,6 +15,7 @@ from verify_rates.solvers._specs import option, split_spec
 
 _NO_DATA = re.compile(r"[._~]|(readme|licen[cs]e|thumbs\.db|desktop\.ini)\b", re.IGNORECASE)  # how such names begin
 HELD_OUT = re.compile(r"(?<![a-z])(test(ing)?|val|valid(ation)?|dev|eval|held.?out)(?![a-z])", re.IGNORECASE)
+_DATA_ENDINGS = frozenset({".csv", ".tsv", ".parquet", ".npy", ".npz", ".libsvm", ".svm"})
 _WITH_OPTIONS = re.compile(r"(.+?)\s*(\(\s*\w+\s*=.*\))\s*")
 
 
@@ -101,13 +103,35 @@ def _in_subfolders(path: str, folders: list[str]) -> list[str]:
         elif HELD_OUT.fullmatch(name):
             raise UsageError(f"{path} has the subfolder {name}, which is no client; give the folder to train on.")
         elif len(own) > 1 or (inside and not own):
-            chosen = min(own or inside, key=lambda entry: "train" not in os.path.basename(entry))
-            pattern = os.path.join(os.path.dirname(folder.rstrip(os.sep)), "*", os.path.basename(chosen))
+            pattern = _pattern_for_all(path, folders, own or inside)
+            how = f"as in {pattern!r}" if pattern else "and put them into one folder"
             raise UsageError(
-                f"the subfolder {folder} does not have exactly one file; choose one for each client, as in {pattern!r}."
+                f"the subfolder {folder} does not have exactly one file; choose one for each client, {how}."
             )
         files += own
     return files
+
+
+def _pattern_for_all(path: str, folders: list[str], examples: list[str]) -> str | None:
+    """Find a pattern with exactly one match in every client's folder.  The examples are the entries of one folder."""
+    names = [Path(entry).name for entry in examples if not _is_beside_training_data(entry)]
+    names = [name for name in names if "train" in name] or names
+    names = [name for name in names if _DATA_ENDINGS.intersection(Path(name.lower()).suffixes)] or names
+    if len(names) != 1:  # several may be the parts of a client's data, and a pattern for one would lose the others
+        return None
+    name, ending = names[0], Path(names[0]).suffix
+    clients = os.path.join(glob.escape(path), "*") if os.path.isdir(path) else path
+    for files in (name, re.sub("[0-9]+", "*", Path(name).stem) + ending, f"*train*{ending}", f"*{ending}"):
+        pattern = os.path.join(clients, files)
+        matches = glob.glob(pattern)
+        has_one_each = sorted(Path(match).parent for match in matches) == sorted(map(Path, folders))
+        if has_one_each and not any(map(_is_beside_training_data, matches)):
+            return pattern
+    return None
+
+
+def _is_beside_training_data(entry: str) -> bool:
+    return is_no_data(Path(entry).name) or HELD_OUT.search(Path(entry).stem) is not None
 
 
 def natural_order(name: str) -> tuple[str, str]:

@@ -22,6 +22,7 @@ def account_of_files(given: object, files: Sequence[str]) -> Account:
     while waiting:
         found += [entry for entry in waiting if entry not in entered]
         waiting = [inner for entry in waiting if entry in entered for inner in sorted(entry.iterdir())]
+    found += [folder for folder in _searched_folders(given) if folder not in entered]
     parts = {entry: f"the {'subfolder' if entry.is_dir() else 'file'} {_short(entry, given)}" for entry in found}
     endings = {file.suffix for file in read} - {"", ".txt"}
     harmless = [
@@ -37,6 +38,14 @@ def account_of_files(given: object, files: Sequence[str]) -> Account:
     if held_out and found and (len(held_out) < len(files) or account.warnings):
         return account.warning(f"the training data include {listed(held_out)}; a pattern with * chooses the files")
     return account
+
+
+def _searched_folders(given: object) -> list[Path]:
+    """Return the folders in which a pattern such as ``sites/*/train.csv`` looks for its files."""
+    if not isinstance(given, (str, os.PathLike)) or os.path.exists(given):
+        return []
+    innermost = next((folder for folder in Path(given).parents if "*" in folder.name), None)
+    return [Path(entry) for entry in entries_in(innermost) if os.path.isdir(entry)]
 
 
 def _short(entry: Path, given: object) -> str:

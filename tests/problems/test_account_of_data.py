@@ -162,6 +162,41 @@ def test_a_folder_that_can_be_read_in_two_ways_is_refused(beside, says):
         logistic(sites(beside))
 
 
+@pytest.mark.parametrize(
+    ("names", "pattern"),
+    [
+        (["data_{k}.csv", "analysis.R"], "data_*.csv"),
+        (["{town}.csv", "config.json"], "*.csv"),
+        (["{town}_train.csv", "{town}_test.csv"], "*train*.csv"),
+        (["january.csv", "february.csv"], None),
+        (["rows.{town}", "test.csv"], None),
+    ],
+)
+def test_a_suggested_pattern_reads_all_clients(names, pattern):
+    for k, town in enumerate(["bern", "graz", "lyon"]):
+        for name in names:
+            saved(FRAME[k::3], f"all/{town}/{name.format(k=k, town=town)}")
+    with pytest.raises(vr.UsageError) as refusal:
+        logistic("all")
+    if pattern is None:
+        assert "*" not in str(refusal.value)
+    else:
+        assert f"'all/*/{pattern}'" in str(refusal.value)
+        problem = logistic(f"all/*/{pattern}")
+        assert (problem.n, len(problem.y), problem.data_warnings) == (3, ROWS, ())
+
+
+def test_a_pattern_names_the_clients_that_it_misses():
+    sites("site-3/Training.csv")
+    assert "the subfolder all/site-3" in logistic("all/*/train.csv").data_warnings[0]
+
+
+def test_the_advice_on_raw_columns_keeps_all_files():
+    files = [saved(AGES[k::2], f"all/{k}.csv") for k in range(2)]
+    assert logistic(files).data_warnings[-1].endswith("intercept=true)', and the others as before")
+    assert "give the data as 'all(" in logistic(["all"]).data_warnings[-1]
+
+
 HOUSING = FRAME.assign(housing=np.array(["rent", "own", "mortgage"])[THREE])
 
 
