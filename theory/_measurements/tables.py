@@ -22,9 +22,11 @@ SEPARATORS = (",", ";", "\t", "|", r"\s{2,}", r"\s+")
 NOTHING = ("", "-", "--", "n/a")
 _TOTAL = re.compile(r"(grand )?(totals?|sum|mean|average):?", re.IGNORECASE)
 _EXAMPLE = {"time": "ms", "size": "bytes", "rate": "Mbit/s"}
+_AS_OFFSET = "write each zone as an offset, as in 09:00:00-05:00"
 _CLOCK = re.compile(
     r"(?:(?P<day>\d{4}[-./]\d\d[-./]\d\d)[T _])?(?P<hour>\d\d?)(?P<mark>:|(?<=[T _]\d\d)[-.])(?P<minute>\d\d)(?P=mark)"
-    r"(?P<second>\d\d(?:[.,]\d+)?) ?(?:UTC|(?P<zone>Z|[-+]\d\d(?::?\d\d)?))?"
+    r"(?P<second>\d\d(?:[.,]\d+)?)(?: ?(?P<half>[AP]M|[ap]m))?"
+    r"(?: ?(?:UTC|GMT)?(?P<zone>Z|[-+]\d\d(?::?\d\d)?))?(?: ?(?P<zone_name>[A-Z]{3,5}))?"
 )
 
 
@@ -171,6 +173,7 @@ def _values(
             raise file.fault(header[0], f"{c.unit_option}={c.unit} contradicts the unit {unit[c]!r}; leave it out.")
         unit[c] = c.unit
     at = {c: i for c, i in at.items() if c.needed or len(rows) == 1 or any(cells[i] for _, cells in rows)}
+    _require_one_zone(file, ((line, cells[i]) for line, cells in rows for c, i in at.items() if c.takes_clock))
     mark = decimal_mark(file, ((line, cells[i]) for line, cells in rows for c, i in at.items() if c in unit), separator)
     return [
         (
@@ -198,14 +201,36 @@ def decimal_mark(file: Text, cells: Iterable[tuple[int, str]], separator: str) -
     return "."
 
 
+def _require_one_zone(file: Text, cells: Iterable[tuple[int, str]]) -> None:
+    """Refuse times whose differences depend on what the name of a zone means.  CST, for example, has three offsets."""
+    names = set()
+    for line, cell in cells:
+        if clock := _CLOCK.fullmatch(cell):
+            is_known = clock["zone"] or clock["zone_name"] in (None, "UTC", "GMT")
+            names.add(None if is_known else clock["zone_name"])
+            if len(names) > 1:
+                raise file.fault(line, f"the time zone changes at {cell!r}; {_AS_OFFSET}.")
+
+
 def _clock_seconds(file: Text, line: int, cell: str) -> float:
-    """Return the seconds since 1970, or since midnight for a time without a date."""
+    """Return the seconds since 1970, or since midnight for a time without a date.
+
+    A zone that has only a name counts as UTC, since only the differences of times are used.
+    """
     wanted = "write a clock time with the year first, as in 2019-12-14 10:16:30, or as 10:16:30"
     refusal = file.fault(line, f"cannot read the time {cell[:60]!r}; {wanted}.")
     if not (clock := _CLOCK.fullmatch(cell)):
+        if start := _CLOCK.match(cell):
+            rest = cell[start.end("second") :].strip()
+            raise file.fault(line, f"cannot read {rest[:60]!r} after the time; leave it out, or {_AS_OFFSET}.")
         raise refusal
+    hour = int(clock["hour"])
+    if clock["half"]:
+        if hour > 12:
+            raise refusal
+        hour = hour % 12 + (12 if clock["half"].upper() == "PM" else 0)
     day = re.sub("[./]", "-", clock["day"] or "1970-01-01")
-    time = f"{clock['hour']:0>2}:{clock['minute']}:{clock['second']}{clock['zone'] or 'Z'}"
+    time = f"{hour:02}:{clock['minute']}:{clock['second']}{clock['zone'] or 'Z'}"
     try:
         return datetime.fromisoformat(f"{day}T{time}").timestamp()
     except ValueError:

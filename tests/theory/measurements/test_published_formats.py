@@ -41,6 +41,20 @@ def test_clock_times_are_read_and_rows_of_one_moment_are_averaged(saved, clock):
     assert "averaged" in trace.doubts[0]
 
 
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        ("09:00:00 EST", "09:00:02 EST"),
+        ("01:59:59 -0500 EST", "03:00:01 -0400 EDT"),
+        ("09:00:00 UTC", "10:00:02 GMT+01:00"),
+        ("11:59:59 AM CET", "12:00:01 PM CET"),
+        ("12:59:59 pm", "1:00:01 pm"),
+    ],
+)
+def test_time_zones_and_halves_of_the_day_are_read(saved, first, second):
+    assert vr.read_trace(saved(f"time,bandwidth_kbps\n2025-03-09 {first},1\n2025-03-09 {second},2\n")).times == (0, 2)
+
+
 def test_a_clock_may_be_set_back_by_a_second(saved):
     rows = "".join(f"{second},1\n" for second in (*range(100), *range(98, 200)))
     assert vr.read_trace(saved("time_s,bandwidth_kbps\n" + rows)).period == 200
@@ -58,6 +72,8 @@ def test_a_clock_may_be_set_back_by_a_second(saved):
         ("time_s,bandwidth_kbps\n0,1\n", "(unit=Mbit/s)", "contradicts"),
         ("time,bandwidth_kbps\n01/02/2020 10:16:30,1\n", "", "year first"),
         ("time,bandwidth_kbps\n23:59:59,1\n00:00:00,1\n", "", "midnight"),
+        ("time,bandwidth_kbps\n01:59:59 EST,1\n03:00:00 EDT,1\n", "", "line 3: the time zone changes"),
+        ("time,bandwidth_kbps\n2025-03-01 09:00:00 US/Eastern,1\n", "", "'US/Eastern' after the time"),
         ("0,1\n#DIV/0!,2\n2,3\n", "", "line 2: time_s must be a number"),
         ("0 2900000\n1 3100000\n", "", "too large .*unit="),
     ],
