@@ -43,7 +43,9 @@ OF_THE_COMPARISON = {"mu", "sigma2", "zeta2_star"}
 )
 @NETWORK
 @click.option("--size", type=Measured("size"), help="Size of the model: 400MB, 7B:bf16, model:FILE.")
-@click.option("--workers", "n", type=COUNT, help="Number of workers in the comparison (default: the places, or 2).")
+@click.option(
+    "--workers", "n", type=COUNT, help="Number of workers (default: the places, or 2; with METHOD, the problem's)."
+)
 @click.option("--sigma2", type=NUMBER, help="Variance of a worker's gradient, for L = 1 and a first distance of 1.")
 @click.option("--zeta2-star", type=NUMBER, help="Mean squared gradient of the workers at x*, in the same units.")
 @click.option("--mu", type=NUMBER, help="Strong convexity in the same units (default: 0.1).")
@@ -127,9 +129,9 @@ def plan(
         options |= network(measured, None, latency=latency, bandwidth=bandwidth)
         if joining or options.keys() & OF_THE_COMPARISON:
             raise UsageError("--with, --mu, --sigma2 and --zeta2-star are for the comparison; a METHOD takes --letter.")
-        if "target" not in options or "n" in options:
+        if "target" not in options:
             raise UsageError(
-                "the plan of one method needs --target, and takes its workers from --problem or --letter n=4; "
+                "the plan of one method needs --target; "
                 "it rests on a theorem's constants, so for a neural network leave the method out."
             )
         answer = door.plan(method, size=size, letters=hyper(letters), **options)
