@@ -1,7 +1,5 @@
 """Arrays, tables and lists of clients are dealt to the workers as files are."""
 
-import dataclasses
-
 import numpy as np
 import pandas as pd
 import pytest
@@ -26,7 +24,7 @@ def arrays_count_as_large(monkeypatch):
 
 @pytest.mark.parametrize("options", OPTIONS.values(), ids=OPTIONS)
 def test_other_workers_get_the_rows_of_a_new_problem(options):
-    dealt = dataclasses.replace(vr.get_problem("logistic", **options), n=3)
+    dealt = vr.Experiment("gd", vr.get_problem("logistic", **options), workers=3).problem
     new = vr.get_problem("logistic", n=3, **options)
     point = np.ones(new.d)
     assert np.array_equal(dealt.grads(point), new.grads(point))
@@ -37,7 +35,7 @@ def test_a_later_change_of_the_arrays_does_not_reach_the_problem():
     samples = X.copy()
     problem = vr.get_problem("ridge", data=(samples, Y), shards="ordered")
     samples *= 2
-    assert np.array_equal(dataclasses.replace(problem, n=2).A, X)
+    assert np.array_equal(vr.Experiment("gd", problem, workers=2).problem.A, X)
 
 
 def test_an_ordered_split_keeps_all_rows_in_their_order():

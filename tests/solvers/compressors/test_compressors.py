@@ -5,6 +5,7 @@ from dataclasses import dataclass
 import numpy as np
 import pytest
 
+import verify_rates as vr
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers import compressors as module
 from verify_rates.solvers.compressors import compressor, compressors, get_compressor
@@ -379,6 +380,13 @@ def _forget():
     yield
     for name in ("first_k", "coin", "liar"):
         module.REGISTRY.pop(name, None)
+
+
+@pytest.mark.slow
+def test_a_decorated_function_needs_no_call():
+    assert [fault.constant for fault in check_compressor(liar, 2, kernel=False)] == ["delta"]
+    runs = [vr.simulate("ef_sgd(lr=0.1)", steps=2, compressor=given) for given in (first_k, first_k())]
+    assert np.array_equal(*(run.values["function_gap"] for run in runs))
 
 
 @pytest.mark.exhaustive

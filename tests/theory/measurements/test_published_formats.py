@@ -2,6 +2,7 @@
 
 import json
 
+import pandas as pd
 import pytest
 from click.testing import CliRunner
 
@@ -53,6 +54,14 @@ def test_clock_times_are_read_and_rows_of_one_moment_are_averaged(saved, clock):
 )
 def test_time_zones_and_halves_of_the_day_are_read(saved, first, second):
     assert vr.read_trace(saved(f"time,bandwidth_kbps\n2025-03-09 {first},1\n2025-03-09 {second},2\n")).times == (0, 2)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("writer", "name", "cause"), [("to_parquet", "t", "Parquet"), ("to_csv", "t.xz", "unpack")])
+def test_a_binary_trace_is_refused_for_its_format(tmp_path, writer, name, cause):
+    getattr(pd.DataFrame({"time_s": [0], "bandwidth_kbps": [1]}), writer)(tmp_path / name)
+    with pytest.raises(vr.UsageError, match=cause):
+        vr.read_trace(tmp_path / name)
 
 
 def test_a_clock_may_be_set_back_by_a_second(saved):

@@ -224,3 +224,10 @@ def test_the_details_have_a_picture_of_their_own(tmp_path, monkeypatch):
         drawn = picture.read_text(encoding="utf-8")
         assert ("convex" in drawn) == is_convex
         assert "zeta2_star" in drawn  # the inputs, in its metadata
+
+
+@pytest.mark.slow
+def test_the_plan_of_one_method_takes_the_workers():
+    asked = "plan dd_ef_sgd --workers 8 --target 0.01 --problem quadratic --over tau=1 --over delta=1 --json"
+    done = CliRunner().invoke(main, [*asked.split(), *MODEL, *LINK])
+    assert json.loads(done.stdout)["letters"]["n"] == 8
