@@ -30,6 +30,7 @@ from verify_rates.problems.local import on_ball
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import repeats, shown
 from verify_rates.solvers._worker_weights import weighted_mean, weights_of
+from verify_rates.solvers.compressors._precision import FLOAT32, FLOAT64, Precision, precision_of_numbers
 from verify_rates.solvers.compressors.check import _mean_above_one
 from verify_rates.solvers.oracle import Constants, Oracle
 
@@ -59,6 +60,8 @@ _SHORTER_BY = 10  # the factor between two such lengths
 _BARE_RTOL = 1e-4  # without constants; it leaves room for a guard such as log(p + 1e-7) that the gradient ignores
 _CONFIRMS = 0.1  # share of a mismatch by which two measurements of the slope may differ
 _SINGLE_ROUNDING = 2.0**-24
+_SHORT_STEP, _SHORT_STEPS = 1e-6, 8  # each spans a few numbers in float32
+_ROUNDINGS_IN_SEGMENT = 1e4  # a short format needs longer segments, or its rounding would hide a wrong L
 _SINGLE_STEP, _SINGLE_RTOL = 1e-3, 0.02  # of differences of a value in float32; so long a step may cross a ReLU's kinks
 
 
@@ -123,7 +126,7 @@ def check_constants(
     rng = rng or np.random.default_rng(0)
     _shapes(problem)
     where = list(_points(problem, rng, points))
-    found = [f for f in _orderings(problem.constants) if f]
+    found = [f for f in _orderings(problem.constants, _rtol_of(problem)) if f]
     checks = [_gradients, _curvature, _on_balls, _minimum, _slope, _spread, _noise]
     if _is_bare(problem):
         checks = [_gradients, _gradients_further_out, _minimum]
@@ -149,10 +152,42 @@ def _origin(problem: Oracle) -> np.ndarray:
 
 @np.errstate(all="ignore")
 def _is_single(problem: Oracle) -> bool:
-    """Whether the problem computes in float32: its numbers fit that format, and are no round ones."""
+    """Whether the problem returns numbers in float32."""
     x = _origin(problem) + SCALES[1] * np.random.default_rng(0).standard_normal(problem.d)
-    results = np.asarray(problem.grads(x)), np.asarray(problem.value(x))
-    return any(np.all(v == v.astype(np.float32)) and np.any(v != v.astype(np.float16)) for v in results)
+    return FLOAT32 in map(precision_of_numbers, (problem.grads(x), problem.value(x)))
+
+
+@np.errstate(all="ignore")
+def _precision_of(problem: Oracle) -> Precision:
+    """Return the shortest format that shows in the problem's gradients, values or declared constants."""
+    c, direction = problem.constants, np.random.default_rng(0).standard_normal(problem.d)
+    x = _origin(problem) + SCALES[1] * direction
+    declared = [one for one in (c.L, c.L_max, c.mu, c.mu_min, c.x_star, c.zeta2_star, c.f_star) if one is not None]
+    formats = [precision_of_numbers(one) for one in declared if np.any(one != np.round(one))]
+    if math.isfinite(c.L):  # at a kink, exact gradients may have few digits too, and may jump
+        if (of_gradients := precision_of_numbers(problem.grads(x))) != FLOAT64:
+            return of_gradients
+        # A term in float64 hides the digits of the others.  But smooth functions have tiny third differences.
+        nearby = np.array([problem.grads(x + k * _SHORT_STEP * direction) for k in range(_SHORT_STEPS)], float)
+        if np.abs(np.diff(nearby, 3, axis=0)).max() > RTOL * np.abs(nearby).max():
+            return FLOAT32
+    return FLOAT32 if FLOAT32 in formats or _is_single(problem) else FLOAT64
+
+
+def _rtol_of(problem: Oracle) -> float:
+    return max(RTOL, _precision_of(problem).rtol)
+
+
+def _rounding_of_gradients(problem: Oracle, x: np.ndarray) -> float:
+    L = problem.constants.L_max
+    of_point = L * float(np.linalg.norm(x)) if math.isfinite(L) else 0.0  # it stays where the gradients vanish
+    return _precision_of(problem).rtol * (float(np.linalg.norm(problem.grads(x))) + of_point)
+
+
+def _rounding_of_squares(problem: Oracle, x: np.ndarray) -> float:
+    """Return by how much rounding may raise the sum of the workers' squared gradients at x, or of parts of them."""
+    size, error = float(np.linalg.norm(problem.grads(x))), _rounding_of_gradients(problem, x)
+    return RTOL * size**2 + error * (2 * size + error) + 1e-24
 
 
 def _worst(found: list[Finding]) -> list[Finding]:
@@ -211,7 +246,7 @@ def _shapes(problem: Oracle) -> None:
         f"stochastic grads of {problem.name}",
         *(problem.grads(x, [np.random.default_rng(1)] * problem.n) for _ in range(2)),
     )
-    if np.abs(problem.grads(np.tile(x, (problem.n, 1))) - g).max() > RTOL * (1 + np.abs(g).max()):
+    if np.abs(problem.grads(np.tile(x, (problem.n, 1))) - g).max() > _rtol_of(problem) * (1 + np.abs(g).max()):
         raise UsageError(f"grads of {problem.name} differ between a shared point and the same point at every worker.")
 
 
@@ -223,7 +258,7 @@ def _points(problem: Oracle, rng: np.random.Generator, points: int) -> Iterator[
         yield centre + SCALES[k % len(SCALES)] * rng.standard_normal(problem.d)
 
 
-def _orderings(c: Constants) -> Iterator[Finding | None]:
+def _orderings(c: Constants, rtol: float) -> Iterator[Finding | None]:
     """Check the inequalities that the constants of every problem satisfy."""
     pairs = [
         ("mu_min", c.mu_min, "mu", c.mu),
@@ -234,7 +269,7 @@ def _orderings(c: Constants) -> Iterator[Finding | None]:
         ("zeta2_star", c.zeta2_star, "zeta2_sup", c.zeta2_sup),
     ]
     for small, low, large, high in pairs:
-        if low is not None and high is not None and low > high + RTOL * abs(high if math.isfinite(high) else 0.0):
+        if low is not None and high is not None and low > high + rtol * abs(high if math.isfinite(high) else 0.0):
             yield Finding(
                 small, low, high, f"{small} = {low:.10g} is declared, but it must be at most {large} = {high:.10g}."
             )
@@ -246,9 +281,12 @@ def _gradients(
     problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, draws: int
 ) -> Iterator[Finding | None]:
     """Directional derivatives of the value by central differences."""
-    is_coarse = _is_bare(problem) or _is_single(problem)  # the first may have kinks, or some parts in float32
+    precision = _precision_of(problem)
+    is_coarse = _is_bare(problem) or precision != FLOAT64  # the first may have kinks, or some parts in float32
     step, rtol = (_SINGLE_STEP, _SINGLE_RTOL) if is_coarse else (1e-5, DIFFERENCE_RTOL)
     unit = 8 * _SINGLE_ROUNDING if is_coarse else 64 * 2.0**-53 * problem.d
+    if precision.bits < FLOAT32.bits:
+        unit = precision.rtol
     for x in where:
         v = rng.standard_normal(problem.d)
         if is_coarse:  # the slope along a random direction alone would vanish in this tolerance
@@ -261,7 +299,8 @@ def _gradients(
                 break
             h /= _SHORTER_BY
             finding = _wrong_slope(problem, x, v, h, rtol, unit)
-        yield finding
+        if finding and not abs(finding.measured - finding.declared) <= _rounding_of_gradients(problem, x):
+            yield finding
 
 
 @np.errstate(all="ignore")
@@ -270,7 +309,7 @@ def _gradients_further_out(
 ) -> Iterator[Finding | None]:
     """Test at the distance 1 from the start, as sharply as the values allow.  Next to 0, a regulariser has no slope."""
     single, double = float(np.finfo(np.float32).eps), float(np.finfo(np.float64).eps)
-    eps = single if _is_single(problem) else double
+    eps = double if _precision_of(problem) == FLOAT64 else single
     outwards, sideways = _normalised(rng.standard_normal((2, problem.d)))
     x = _origin(problem) + outwards
     for direction in (_normalised(x[None])[0], sideways):
@@ -326,7 +365,7 @@ def _curvature(
     def mean(X: np.ndarray) -> np.ndarray:
         return weighted_mean(problem, problem.grads(X[0]))[None, :]
 
-    extremes = partial(_extremes, rng=rng, unit=_SINGLE_ROUNDING if _is_single(problem) else 2.0**-53)
+    extremes = partial(_extremes, rng=rng, rtol=_precision_of(problem).rtol)
     for x in where:
         if math.isfinite(c.L) or math.isfinite(c.mu):
             yield from extremes("L", "mu", c.L, c.mu, mean, x[None, :])
@@ -364,10 +403,10 @@ def _extremes(
     X: np.ndarray,
     rng: np.random.Generator,
     kept: Any = lambda X: X,
-    unit: float = 2.0**-53,
+    rtol: float = FLOAT64.rtol,
 ) -> Iterator[Finding | None]:
     """Search a region for each row's largest Lipschitz ratio and smallest curvature."""
-    h = SEGMENT * (1 + float(np.linalg.norm(X[0])))
+    h = max(SEGMENT, min(_ROUNDINGS_IN_SEGMENT * rtol, 1.0)) * (1 + float(np.linalg.norm(X[0])))
 
     def slopes(X: np.ndarray, V: np.ndarray) -> np.ndarray:
         return (grads(X + h * V) - grads(X)) / h
@@ -378,16 +417,19 @@ def _extremes(
     def curvatures(X: np.ndarray, V: np.ndarray) -> np.ndarray:
         return np.sum(V * slopes(X, V), axis=1)
 
-    rounding = 64 * unit * (1 + float(np.abs(grads(X)).max())) * math.sqrt(X.shape[1]) / h
+    def rounding(Y: np.ndarray, ratio: float) -> float:
+        largest = max(float(np.abs(grads(point)).max()) for point in (X, Y))
+        return max(RTOL, rtol) * ratio + rtol * (1 + largest) * math.sqrt(X.shape[1]) / h
+
     V = _iterate(lambda V: slopes(X, V), rng, X.shape)
     Y = _climb(lambda Y: ratios(Y, V), X, rng, kept)
     found = ratios(Y, _iterate(lambda V: slopes(Y, V), rng, X.shape))
     ratio = float(found.max())
-    yield _exceeds(high, L, ratio, RTOL * abs(ratio) + rounding, Y[int(found.argmax())])
+    yield _exceeds(high, L, ratio, rounding(Y, ratio), Y[int(found.argmax())])
     V = _iterate(lambda V: ratio * V - slopes(X, V), rng, X.shape)
     Y = _climb(lambda Y: -curvatures(Y, V), X, rng, kept)
     found = curvatures(Y, _iterate(lambda V: ratio * V - slopes(Y, V), rng, X.shape))
-    yield _below(low, mu, float(found.min()), RTOL * ratio + rounding, Y[int(found.argmin())])
+    yield _below(low, mu, float(found.min()), rounding(Y, ratio), Y[int(found.argmin())])
 
 
 def _iterate(product: Any, rng: np.random.Generator, shape: tuple[int, ...]) -> np.ndarray:
@@ -420,7 +462,7 @@ def _minimum(
 ) -> Iterator[Finding | None]:
     c = problem.constants
     low, high = c.f_star
-    rtol = 64 * _SINGLE_ROUNDING if _is_single(problem) else RTOL
+    rtol = _rtol_of(problem)
     if c.x_star is not None:
         value, g = problem.value(c.x_star), problem.grads(c.x_star)
         size = float(np.abs(g).max()) + 1e-300
@@ -464,9 +506,11 @@ def _slope(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, d
     c = problem.constants
     if c.mu_pl is None or not math.isfinite(c.f_star[1]):
         return
+    rtol = _precision_of(problem).rtol
 
     def ratio(x: np.ndarray) -> float:
-        gap = problem.value(x) - c.f_star[1]
+        value = problem.value(x)
+        gap = value - c.f_star[1] - rtol * (1 + abs(value))  # or the search would find where rounding is worst
         return (
             float(np.sum(weighted_mean(problem, problem.grads(x)) ** 2)) / (2 * gap)
             if gap > 1e-6 * (1 + abs(c.f_star[1]))
@@ -484,14 +528,14 @@ def _spread(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, 
     for x in where:
         g = problem.grads(x)
         measured = float(weighted_mean(problem, np.sum((g - weighted_mean(problem, g)) ** 2, axis=1)))
-        yield _exceeds("zeta2_sup", c.zeta2_sup, measured, RTOL * float(np.sum(g**2)), x)
+        yield _exceeds("zeta2_sup", c.zeta2_sup, measured, _rounding_of_squares(problem, x), x)
     if c.x_star is not None:
         g = problem.grads(c.x_star)
         yield _exceeds(
             "zeta2_star",
             c.zeta2_star,
             float(weighted_mean(problem, np.sum(g**2, axis=1))),
-            RTOL * float(np.sum(g**2)) + 1e-24,
+            _rounding_of_squares(problem, c.x_star),
             c.x_star,
         )
 
@@ -524,7 +568,7 @@ class _Noise:
         self.draw = partial(_draw_noise, problem, x, rng, draws)
         self.pilot = self.draw()
         self.squares = np.sum(self.pilot**2, axis=2)  # (draws, n)
-        self.rounding = RTOL * float(np.sum(problem.grads(x) ** 2)) + 1e-24
+        self.rounding = _rounding_of_squares(problem, x)
 
     def test_variance(self, what: str, declared: float, shares: np.ndarray) -> Finding | None:
         """Test a bound on the mean of the workers' variances, with these shares."""

@@ -5,7 +5,7 @@ with a sound test for random compressors.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -15,6 +15,9 @@ from verify_rates._support.plain_data import Plain
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._user_errors import repeats, shown
 from verify_rates.solvers.compressors import get_compressor
+from verify_rates.solvers.compressors._precision import Precision
+from verify_rates.solvers.compressors._rounding import precision_of_compressor
+from verify_rates.solvers.oracle import Compressor
 
 LEVEL = 1e-6  # probability of accusing a compressor that keeps its word, all tests of one call together
 ROUNDING = 1e-12  # relative: squared norms of up to 1e4 terms lose less than 1e4 * 2^-53
@@ -22,6 +25,9 @@ PILOT_DRAWS = 64  # draws that guide the search; the test itself uses fresh ones
 TEST_DRAWS = 4096  # draws of the test at the worst vector found
 STEPS = 200  # proposals of one ascent; a compressor without draws gets ten times as many
 BETS = np.array([0.5**j for j in range(1, 11)])  # shares of the largest bet; a mixture, so no tuning
+_GLANCE = 16  # draws that a proposal of the ascent must survive, before it gets its pilot
+_BIAS_BATCH, _MOST_BIAS_DRAWS = 128, 2**17
+_SUSPECT = 2.0  # standard errors; the test of a bias draws on only while its sample is so far off
 
 
 @dataclass(frozen=True)
@@ -56,8 +62,9 @@ def check_compressor(
     decaying entries and extreme scales, then a test at the worst vector on fresh draws.  A compressor that leaves its
     generator untouched is judged on one value.  Else "the mean ratio is at most 1" is rejected only where a mixture of
     the martingales ``prod_t (1 + lam (r_t - 1))`` exceeds 1/level (Ville's inequality: valid for any non-negative
-    ratio, however heavy its tail).  Unbiasedness: median of means along the direction of the largest bias seen in a
-    pilot, valid under the declared omega.
+    ratio, however heavy its tail).  Unbiasedness: another such martingale, along the vector and along the bias seen in
+    a pilot, valid under the declared omega.  A compressor that computes in float32, float16 or bfloat16 is tested
+    within the range and the rounding of that format.
 
     Guarantee: a correct compressor is rejected with probability below 1e-6.  A wrong one may pass.
 
@@ -88,12 +95,18 @@ def check_compressor(
     d = whole(d, "d", 1)
     if isinstance(compressor, type) or not hasattr(compressor, "constants"):
         compressor = get_compressor(compressor, d)
+    return _violations(compressor, d, precision_of_compressor(compressor, d), rng, kernel=kernel)
+
+
+def _violations(
+    compressor: Compressor, d: int, precision: Precision, rng: np.random.Generator | None = None, *, kernel: bool
+) -> list[Violation]:
     rng = rng or np.random.default_rng(0)
     constants = compressor.constants(d)
     if not constants:
         raise UsageError(f"{compressor.name} declares none of delta, omega, Delta2.")
-    trial = _Trial(compressor, d, rng)
-    starts = list(_vectors(d, rng))
+    trial = _Trial(compressor, d, rng, precision)
+    starts = [precision.within_range(v) for v in _vectors(d, rng)]
     for v in starts:
         repeats(
             f"compressor {compressor.name}", *(compressor(v[None].copy(), [np.random.default_rng(1)]) for _ in range(2))
@@ -114,18 +127,23 @@ class _Trial:
     compressor: Any
     d: int
     rng: np.random.Generator
+    precision: Precision
     random: bool = False
 
     def __post_init__(self) -> None:
-        first = self.draws(np.arange(1.0, self.d + 1), 8)
+        first = self.draws(self.precision.within_range(np.arange(1.0, self.d + 1)), 8)
         self.random |= bool((first != first[0]).any())
 
     def draws(self, v: np.ndarray, times: int) -> np.ndarray:
         """(times, d): independent compressions of v."""
         before = self.rng.bit_generator.state
-        messages = np.asarray(self.compressor(np.tile(v, (times, 1)), [self.rng] * times))
+        messages = np.asarray(self.compressor(np.tile(v, (times, 1)), [self.rng] * times), float)
         self.random |= self.rng.bit_generator.state != before  # it may draw for some vectors only, as rounding does
         return messages
+
+    def rounding(self, norm2: float, error2: float) -> float:
+        """How far its format may move a message, given the squared lengths of the vector and of the error."""
+        return self.precision.rtol * (math.sqrt(norm2) + math.sqrt(error2))
 
     def ratios(self, key: str, value: float, v: np.ndarray, times: int) -> np.ndarray:
         """Squared error over its bound per draw; 0/0 is 0.  Computed at unit size, so that squares stay in range."""
@@ -134,6 +152,7 @@ class _Trial:
         norm2 = float(np.sum((v / unit) ** 2))
         bound = {"delta": (1 - value) * norm2, "omega": value * norm2, "Delta2": value / unit / unit}[key]
         slack = ROUNDING * norm2  # the error of the subtraction, also where the bound is 0
+        slack += self.rounding(norm2, bound) * (2 * math.sqrt(bound) + self.rounding(norm2, bound))
         return error / (bound * (1 + ROUNDING) + slack) if bound + slack > 0 else np.where(error > 0, np.inf, 0.0)
 
 
@@ -182,8 +201,8 @@ def _structure(trial: _Trial, starts: list[np.ndarray]) -> list[Violation]:
 
 
 def _worst(trial: _Trial, key: str, value: float, starts: list[np.ndarray], level: float) -> list[Violation]:
-    def score(v: np.ndarray) -> float:
-        return float(np.mean(trial.ratios(key, value, v, PILOT_DRAWS if trial.random else 1)))
+    def score(v: np.ndarray, draws: int = PILOT_DRAWS) -> float:
+        return float(np.mean(trial.ratios(key, value, v, draws if trial.random else 1)))
 
     scores = [score(v) for v in starts]
     candidates = [_ascend(trial, starts[i], scores[i], score) for i in np.argsort(scores)[::-1][:3]]
@@ -216,6 +235,9 @@ def _ascend(trial: _Trial, v: np.ndarray, best: float, score: Any) -> np.ndarray
             w = w * np.exp(rng.normal() * 10.0 ** rng.uniform(-4, 0))
         else:
             w = w + 0.1 * size * rng.normal(size=d)
+        w = trial.precision.within_range(w)
+        if trial.random and score(w, _GLANCE) <= best:
+            continue
         new = score(w)
         if new > best:
             v, best = w, new
@@ -233,31 +255,63 @@ def _mean_above_one(ratios: np.ndarray, level: float) -> bool:
 
 
 def _bias(trial: _Trial, omega: float, starts: list[np.ndarray], level: float) -> list[Violation]:
-    level /= len(starts)
-    blocks = math.ceil(
-        8 * math.log(2 / level)
-    )  # median of means: P(|error| > 2 sqrt(var / size)) <= exp(-blocks / 8), two sides
-    size = max(2, TEST_DRAWS * 4 // blocks)
-    for v in starts:
-        unit = float(np.max(np.abs(v)))
-        if unit == 0.0:
-            continue
-        drift = np.mean(trial.draws(v, TEST_DRAWS // 4), axis=0) / unit - v / unit
-        length, norm = float(np.linalg.norm(drift)), float(np.linalg.norm(v / unit))
-        if length <= ROUNDING * norm:
-            continue
-        along = np.concatenate([trial.draws(v, size) / unit @ (drift / length) for _ in range(blocks)]).reshape(
-            blocks, size
-        )
-        bias = float(np.median(along.mean(axis=1))) - float(v / unit @ (drift / length))
-        radius = 2 * math.sqrt(omega / size) * norm + ROUNDING * norm
-        if abs(bias) > radius:
+    for v in filter(np.any, starts):
+        if bias := _proved_bias(trial, omega, v, level / len(starts)):
             sentence = (
                 f"{trial.compressor.name} declares omega, so it must be unbiased, "
-                f"but E C(v) is off by {abs(bias) / norm:.3g} ||v||."
+                f"but E C(v) is off by {bias:.3g} ||v||."
             )
-            return [Violation("unbiased", 0.0, abs(bias) / norm, v, sentence)]
+            return [Violation("unbiased", 0.0, bias, v, sentence)]
     return []
+
+
+def _proved_bias(trial: _Trial, omega: float, v: np.ndarray, level: float) -> float:
+    """Return the bias at v over ||v|| if fresh draws prove one, and else 0.  A pilot chooses the directions."""
+    unit = float(np.abs(v).max())
+    norm = unit * float(np.linalg.norm(v / unit))
+
+    def draw_errors() -> np.ndarray:
+        return (trial.draws(v, _BIAS_BATCH) - v) / norm
+
+    pilot = draw_errors()
+    drift, rounding = pilot.mean(axis=0), ROUNDING + trial.rounding(1.0, omega)
+    length = float(np.linalg.norm(drift))
+    if length <= rounding:
+        return 0.0
+    if not trial.random:
+        return length
+
+    # A variance that is declared too low must not look like a bias.
+    variance = max((math.sqrt(omega) + rounding) ** 2, float(pilot.var(axis=0).sum()))
+    outwards = math.copysign(1, drift @ v) * v / norm  # a wrong factor shows here, long before the pilot points at it
+    for direction in (drift / length, outwards):
+        if bias := _bet_on_bias(draw_errors, direction, variance, rounding, level / 2):
+            return bias
+    return 0.0
+
+
+def _bet_on_bias(
+    draw_errors: Callable[[], np.ndarray], direction: np.ndarray, variance: float, rounding: float, level: float
+) -> float:
+    """Return the mean error along a direction once it is proved to exceed the rounding r, and else 0.
+
+    If E e <= r and E e^2 <= V, then (1 + c e)^2/(1 + 2 c r + c^2 V) has a mean of at most 1 for each stake c >= 0.  So
+    the product of these factors reaches 1/level with a probability of at most the level.  With a bias b, the best stake
+    is about b/(V + var e), and earlier draws estimate it.  The logarithm then gains about c b with each draw.
+    """
+    errors, evidence, needed = draw_errors() @ direction, 0.0, -math.log(level)
+    while evidence < needed:
+        excess = errors.mean() - rounding
+        stake = excess / (variance + errors.var())
+        is_suspect = excess > _SUSPECT * errors.std() / math.sqrt(len(errors))
+        is_within_reach = evidence + stake * excess * (_MOST_BIAS_DRAWS - len(errors)) > needed
+        if not (is_suspect and is_within_reach):
+            return 0.0
+        fresh = draw_errors() @ direction
+        with np.errstate(divide="ignore"):  # a bet may lose everything
+            evidence += np.log((1 + stake * fresh) ** 2 / (1 + 2 * stake * rounding + stake**2 * variance)).sum()
+        errors = np.append(errors, fresh)
+    return float(errors.mean())
 
 
 def _kernel(trial: _Trial, starts: list[np.ndarray]) -> list[Violation]:
@@ -273,7 +327,7 @@ def _kernel(trial: _Trial, starts: list[np.ndarray]) -> list[Violation]:
         bits = kernel(v.copy(), params, np.random.default_rng(seed), out)
         off = float(np.max(np.abs(out - m)))
         name = trial.compressor.name
-        if off > ROUNDING * float(np.max(np.abs(v))):
+        if off > max(ROUNDING, trial.precision.rtol) * float(np.max(np.abs(v))):
             return [
                 Violation("kernel", 0.0, off, v, f"the compiled {name} differs from its array version by {off:.3g}.")
             ]

@@ -17,6 +17,7 @@ import numpy as np
 
 from verify_rates._experiment.runs import is_random, setup_of
 from verify_rates._experiment.times import first_error
+from verify_rates._guarantees.assumptions import _compressors_of
 from verify_rates._guarantees.bounded_errors import (
     is_interpolated,
     is_mean,
@@ -27,11 +28,18 @@ from verify_rates._guarantees.bounded_errors import (
 )
 from verify_rates._guarantees.run_budget import affordable_steps
 from verify_rates._runs import repeated
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.lists import counted
 from verify_rates._support.progress import doing
 from verify_rates.checks._base.statistics import e_value
-from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers.compressors._precision import FLOAT64
 from verify_rates.theory._lyapunov.rate_result import Rate
+
+with later():
+    from verify_rates.problems.checks import _precision_of
+    from verify_rates.solvers.compressors._rounding import underflow_of
 
 LEVEL = 1e-6 / 2  # the probability of a false contradiction; a setting has at most two bounds, which share 1e-6
 FIRST_SEEDS, ENOUGH_SEEDS, MOST_SEEDS = 8, 64, 512  # fresh ones; after the second number, a mean under the bound passes
@@ -142,7 +150,9 @@ class BoundOnRuns:
 
     @cached_property
     def _roughness(self) -> tuple[float, float]:
-        return roughness_of(setup_of(self.history).problem)
+        setup = setup_of(self.history)
+        of_value, of_gradient = np.maximum(roughness_of(setup.problem), _rounding_of_format(setup)).tolist()
+        return of_value, of_gradient + _underflow_of_messages(setup)
 
     def _allowed(self, record: int) -> float:
         factor = self.rate.factor ** (1 / self.rate.steps_per_round) if self.rate else 1.0
@@ -190,6 +200,27 @@ class BoundOnRuns:
         again = repeated(setup, steps=int(steps[-1]), measure=self.measure, every=every, **changed)
         values = again.values[self.measure]
         return running_means(values, again.steps, steps, mean) if mean else values[:, steps // every]
+
+
+def _rounding_of_format(setup: Setup) -> tuple[float, float]:
+    """Return the errors of a user's values and gradients in a short format, which the spot checks have granted."""
+    problem, constants = setup.problem, setup.problem.constants
+    if not is_own(problem) or constants.x_star is None or (precision := _precision_of(problem)) == FLOAT64:
+        return 0.0, 0.0
+    of_point = constants.L_max * max(np.linalg.norm(constants.x_star), np.linalg.norm(setup.x0))
+    size = float(of_point + np.linalg.norm(problem.grads(constants.x_star), axis=1).max())
+    spacing = 2.0 ** (1 - precision.bits)
+    return spacing * abs(problem.value(constants.x_star)), spacing * size
+
+
+def _underflow_of_messages(setup: Setup) -> float:
+    """Return what a user's compressors lose of tiny vectors, as an error of the gradient.
+
+    A message may be a gradient, or the learning rate times one.
+    """
+    lost = sum(underflow_of(one, setup.problem.d) for one in _compressors_of(setup) if is_own(one))
+    rate = float(np.max(setup.hyper.get("gamma", setup.hyper.get("lr", 1.0))))
+    return lost / rate if 0 < rate < 1 else lost
 
 
 def _as_errors(values: np.ndarray) -> np.ndarray:

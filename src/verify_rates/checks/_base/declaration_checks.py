@@ -12,8 +12,10 @@ from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers._user_errors import is_own
 
 with later():
-    from verify_rates.problems.checks import _dependence, check_constants
-    from verify_rates.solvers.compressors.check import check_compressor
+    from verify_rates.problems.checks import _dependence, _precision_of, check_constants
+    from verify_rates.solvers.compressors._precision import FLOAT32, FLOAT64
+    from verify_rates.solvers.compressors._rounding import precision_for_runs
+    from verify_rates.solvers.compressors.check import _violations
     from verify_rates.solvers.oracle import Compressor, Oracle
     from verify_rates.theory._user_terms import contradiction
 
@@ -24,12 +26,15 @@ class Broken(Exception):
     """A test contradicted a declared class or constant, or a name has two meanings.  The message has the numbers."""
 
 
-def vouch(problem: Oracle, compressor: Compressor | None = None, *, kernels: bool = True) -> None:
+def vouch(
+    problem: Oracle, compressor: Compressor | None = None, *, kernels: bool = True, may_round: bool = False
+) -> None:
     """Test the constants of a user's problem and the class of a user's compressor.
 
     Parameters
     ----------
     kernels : also compare compiled versions with the functions, as a run on the compiled engine needs.
+    may_round : the caller allows for short number formats, so a compressor need keep its class only in their range.
 
     Raises
     ------
@@ -43,10 +48,14 @@ def vouch(problem: Oracle, compressor: Compressor | None = None, *, kernels: boo
     fault = _fault_of_problem(cast(Hashable, first), _version(first)) if is_own(first) else ""
     if fault := fault or _fault_of_terms(problem):
         raise Broken(fault)
+    if is_own(first) and not may_round and _precision_of(first).bits < FLOAT32.bits:
+        raise Broken(f"the gradients of {first.name} have 16 bits, whose rounding could refute a true claim.")
     if compressor is None or not is_own(compressor):
         return
     for kernel in (False, True) if kernels else (False,):
-        if fault := _fault_of_compressor(cast(Hashable, compressor), _version(compressor), problem.d, kernel):
+        if fault := _fault_of_compressor(
+            cast(Hashable, compressor), _version(compressor), problem.d, kernel, may_round
+        ):
             raise Broken(fault)
 
 
@@ -69,9 +78,10 @@ def _fault_of_problem(problem: Oracle, version: str) -> str:
 
 
 @lru_cache(maxsize=64)
-def _fault_of_compressor(compressor: Compressor, version: str, d: int, kernel: bool) -> str:
+def _fault_of_compressor(compressor: Compressor, version: str, d: int, kernel: bool, may_round: bool) -> str:
     try:
         compressor.constants(d)
     except UsageError:
         return ""  # it does not go with this dimension, which the run will say
-    return next(map(str, check_compressor(compressor, d, kernel=kernel)), "")
+    precision = precision_for_runs(compressor, d) if may_round else FLOAT64
+    return next(map(str, _violations(compressor, d, precision, kernel=kernel)), "")
