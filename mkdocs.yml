@@ -55,6 +55,7 @@ nav:
   - Home: index.md
   - Contents: contents.md
   - Guides:
+      - guides/tutorial.md
       - guides/bounds.md
       - guides/delay.md
       - guides/compare.md
@@ -69,6 +70,7 @@ nav:
       - guides/property_tests.md
       - guides/real_code.md
   - Notebooks:
+      - tutorials/tutorial.md
       - tutorials/delay_and_compression.md
       - tutorials/compare_with_bounds.md
       - tutorials/compare_on_your_model.md

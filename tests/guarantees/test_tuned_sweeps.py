@@ -125,6 +125,12 @@ def test_the_exact_expectation_has_a_time():
     assert answer.time_to()["expected_steps"] == above[-1] + 1
 
 
+@slow
+def test_a_price_is_said_only_of_the_settings_that_pay_it():
+    text = words(vr.guarantee(NOISY.replace(lr=0.5, steps=9), over={"accumulate": [1, 4]}, take="last"))
+    assert "ideal parameter server. accumulate=4: 4 batches a gradient." in text
+
+
 def test_what_a_method_inherits_is_named():
     e = vr.Experiment("co2(H=2, beta=0.5)", "quadratic")
     settings = read_settings(e, {"method": ["sgd", "local_sgd", "slowmo(H=8)", ("local_sgd", {"H": 4})]})

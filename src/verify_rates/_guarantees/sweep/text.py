@@ -6,6 +6,7 @@ The short one has the verdict, the winners, the table, and each warning that cou
 from __future__ import annotations
 
 import html
+import re
 from collections.abc import Iterator, Mapping, Sequence
 
 from verify_rates._guarantees.claim_bounds import name_bound
@@ -48,20 +49,31 @@ def _headline(answers: Guarantees) -> str:
 
 def _warnings(answers: Guarantees, timings: Timings) -> list[str]:
     headline = _headline(answers)
-    of_runs, of_networks = {}, {}
+    of_runs: dict[str, list[str]] = {}
+    of_networks: dict[str, list[str]] = {}
+    prices = {}
     for name, answer in answers.items():
         setting, timing = answers._settings[name], timings[name]
         on_verdict = () if answer._finding.headline == headline else _on_verdict(answer, timing)
         of_runs[setting.name_of_runs] = [*on_verdict, *_on_values(answer, setting, timing)]
         if timing.clock:
-            of_networks[name] = list(timing.clock.describe_network(timing.longest, setting.labels))
-    # A method that compresses adds a clause to the first sentence, which then serves the others too.
-    prices = [sentences[0] for sentences in of_networks.values()]
-    for sentences in of_networks.values():
-        sentences[0] = max((one for one in prices if one.startswith(sentences[0].removesuffix("."))), key=len)
+            price, *of_networks[name] = timing.clock.describe_network(timing.longest, setting.labels)
+            prices[name] = price
     unfinished = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
-    on_networks = _said_once(of_networks, answers._settings)
+    on_networks = [*_said_once(_split_prices(prices), answers._settings), *_said_once(of_networks, answers._settings)]
     return [*unfinished, *warn_of_tuning(answers, timings), *_said_once(of_runs, {}), *on_networks]
+
+
+def _split_prices(prices: Mapping[str, str]) -> dict[str, list[str]]:
+    """Split each sentence on a network into the clauses that all settings share, and its own ones."""
+    opening = "Seconds are modelled: "
+    clauses = {name: re.split(r", (?![^(]*\))", text.removeprefix(opening)[:-1]) for name, text in prices.items()}
+    sentences = {}
+    for name, own in clauses.items():
+        shared = [clause for clause in own if all(clause in other for other in clauses.values())]
+        rest = ", ".join(clause for clause in own if clause not in shared)
+        sentences[name] = [opening + ", ".join(shared), *filter(None, [rest])]
+    return sentences
 
 
 def _on_verdict(answer: Guarantee, shown: Timing) -> Iterator[str]:
