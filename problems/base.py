@@ -358,7 +358,7 @@ class Family(Problem):
 
     def _recipe(self) -> tuple[object, ...] | None:
         """How a pickle makes it again from built-in data.  A user's file may change, so its content travels."""
-        options = self._options()
+        options: dict = self._options()
         is_built_in = isinstance(options.get("data"), str) and options.get("sha256") == ""  # a file has its checksum
         if not is_built_in or os.path.exists(str(options["data"])):
             return None

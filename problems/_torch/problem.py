@@ -152,6 +152,10 @@ class TorchProblem(Problem):
         """There is no kernel."""
         raise Unsupported("a compiled run of a PyTorch model; engine='numpy' runs it")
 
+    def compiled_value(self) -> Callable[..., float]:
+        """A module has no kernel for its loss either."""
+        raise Unsupported(f"a compiled loss of {self.name}; engine='numpy' runs it")
+
     def describe(self) -> dict[str, object]:
         """Its name: the file that makes it must be loaded to find it again."""
         return {"name": self.name}

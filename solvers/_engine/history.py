@@ -120,6 +120,16 @@ class History(Plain, Packed):
     setup: Setup | None = field(default=None, compare=False)
     apart: np.ndarray | None = None
 
+    def __eq__(self, other: object) -> bool:
+        """Runs are equal if their numbers are, and their experiments if they were given any."""
+        if not isinstance(other, History):
+            return NotImplemented
+        first, second = (
+            (one.title, one.setup and one.setup.experiment, replace(one, settings={}).to_dict())
+            for one in (self, other)
+        )
+        return first == second
+
     def __reduce_ex__(self, protocol: SupportsIndex) -> Recipe:
         """The setup is a pickle of its own, so that the numbers can be written and read without the user's code."""
         experiment = self.setup.experiment if self.setup else None

@@ -120,6 +120,7 @@ OWN = {
 }
 
 
+@pytest.mark.exhaustive(in_ci=["method", "problem", "sum", "list", "x0", "trace", *OWN])
 @pytest.mark.parametrize("name", [*BUILT_IN, *OWN])
 def test_the_laws_hold_for_each_field(name):
     changes = BUILT_IN[name] if name in BUILT_IN else OWN[name]()
@@ -134,6 +135,7 @@ def test_the_laws_hold_for_each_field(name):
     assert numbers(changed) == expected and changed.experiment == runs.experiment == runs.experiment.replace()
     for other in (copy.deepcopy(runs), pickled(runs), vr.simulate(pickled(runs.experiment))):
         assert numbers(other) == expected
+    assert runs == changed != vr.simulate(experiment())
     for one in (new, runs.experiment) if name in BUILT_IN else ():
         typed = eval(repr(one), {"Experiment": vr.Experiment, "get_problem": vr.get_problem})
         assert typed == one == pickled(one) and numbers(vr.simulate(typed)) == expected
@@ -257,7 +259,7 @@ def descending():
 
 
 RESULTS = {
-    "guarantees": (lambda: vr.guarantee(descending(), over={"latency": [0.1, 1]}), lambda r: r.to_json()),
+    "guarantees": (lambda: vr.guarantee(descending(), over={"latency": [0.1, 1]}), lambda r: (r.to_json(), r)),
     "guarantee": (lambda: vr.guarantee(descending()), lambda r: (r.time_to(), r.experiment, r.rate.latex())),
     "formula": (lambda: vr.rate(descending()).formula(), lambda r: r.latex()),
     "timeline": (lambda: vr.timeline(descending()), lambda r: r.formula),

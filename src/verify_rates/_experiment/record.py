@@ -43,15 +43,13 @@ ARRIVALS = ("lasting", "first")
 LEARNING_RATES = ("gamma", "lr")
 MAX_PRINTED = 200  # values of one list
 Value = TypeVar("Value")
-Given = TypeVar("Given", contravariant=True)
-Held = TypeVar("Held", covariant=True)
 
 
-class _Read(Protocol[Given, Held]):
-    """Tells a type checker that a field is given in one form, and held in another."""
+class _ProblemField(Protocol):
+    """Tells a type checker that a problem may be given as a text, but is held as an object."""
 
-    def __set__(self, record: object, value: Given) -> None: ...
-    def __get__(self, record: object, owner: type) -> Held: ...
+    def __set__(self, record: object, value: str | Oracle | None) -> None: ...
+    def __get__(self, record: object, owner: type) -> Oracle: ...
 
 
 class Frozen(Mapping[str, Value]):
@@ -113,8 +111,8 @@ class Experiment(views._Experiment, Packed):
     (4, 2.12)
     """
 
-    method: _Read[str | Method, Method] = field()
-    problem: _Read[str | Oracle | None, Oracle] = None  # type: ignore[assignment]  # as it is given
+    method: str | Method
+    problem: _ProblemField = None  # type: ignore[assignment]  # as it is given
     hyper: Mapping[str, object] = field(default_factory=dict)
     _: KW_ONLY
     compressor: object = None
@@ -274,7 +272,7 @@ class Experiment(views._Experiment, Packed):
 
     @property
     def _method(self) -> Method:
-        return self.method
+        return cast(Method, self.method)
 
     @property
     def _problem(self) -> Oracle:

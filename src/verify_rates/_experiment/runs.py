@@ -55,7 +55,7 @@ def first_step(experiment: Experiment) -> History:
         hyper = in_numbers(experiment, hyper)
     trial = run(replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None))
     if schedules := _schedules(experiment, hyper):  # within one step they are constants
-        return replace(trial, setup=replace(setup_of(trial), hyper=setup_of(trial).hyper | schedules))
+        return replace(trial, setup=replace(setup_of(trial), hyper={**setup_of(trial).hyper, **schedules}))
     return trial
 
 
