@@ -31,6 +31,7 @@ from verify_rates.theory.claims import Claim
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
+    from pandas import DataFrame
 
 
 class WorstCasePoint(NamedTuple):
@@ -210,6 +211,16 @@ class Guarantee(Told):
         for point in self.worst_cases:
             yield f"worst case at step {point.steps}", f"{point.lower:.6g} to {point.upper:.6g}"
 
+    def __eq__(self, other: object) -> bool:
+        """Guarantees are equal if their runs, bounds and verdicts are."""
+        if not isinstance(other, Guarantee):
+            return NotImplemented
+        first, second = (
+            (one.history, one.verdict, one.averaged, one.worst_cases, one.claim, plain([one.bound, one.claimed]))
+            for one in (self, other)
+        )
+        return first == second
+
     def __str__(self) -> str:
         return str(views._derived("_guarantees", "_TEXTS", self))
 
@@ -290,13 +301,13 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         """Write the rows of :meth:`to_frame`.  This needs no pandas."""
         return cast(Path, views._derived("_guarantees", "_FILES", self, path))
 
-    def to_frame(self) -> object:
+    def to_frame(self) -> DataFrame:
         """A DataFrame with each setting's values, verdict and times; without pandas, a list of dicts."""
         rows = views._derived("_guarantees", "_ROWS", self)
         try:
             return importlib.import_module("pandas").DataFrame(rows, index=list(self))
         except ImportError:
-            return rows
+            return cast("DataFrame", rows)
 
     def to_dict(self) -> dict[str, object]:
         """Plain data, as the command prints them."""

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from dataclasses import asdict, replace
+from typing import cast
 
 from verify_rates._experiment.parts import as_run
 from verify_rates._experiment.record import FULL_PASS, in_numbers, is_schedule
@@ -106,9 +107,10 @@ def _as_data(entrant: Entrant, tuner: Tuner, choice: Choice, tuned: Tuned) -> Tu
 def _measure_given_rate(entrant: Entrant, question: TuningQuestion) -> Tuned:
     """Time the user's own learning rate by the same rule as the tuned ones."""
     runner, task, settings = entrant.runner, entrant.task, entrant.complete(entrant.mildest)
+    gamma = cast(float, question.setup.hyper["gamma"])
     expected = guess_start(runner, task, settings).steps
     while True:
-        tuned = measure_step_size(runner, task, settings, runner.eps(task), question.setup.hyper["gamma"], expected)
+        tuned = measure_step_size(runner, task, settings, runner.eps(task), gamma, expected)
         if tuned.convergence.diverged:
             return tuned._replace(ending=Ending.DIVERGES)
         if tuned.ending is Ending.REACHED or expected * HORIZON_GROWTH > question.max_steps:
