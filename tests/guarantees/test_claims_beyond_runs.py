@@ -8,6 +8,7 @@ import pytest
 import verify_rates as vr
 from verify_rates._guarantees.claims import beyond_runs
 from verify_rates.checks._attacks import short_search
+from verify_rates.checks.reports.witness import stored_with_claim
 
 pytestmark = pytest.mark.slow
 TRUE, FALSE = "(1 - gamma*mu)**N*R2 + gamma*sigma2/(mu*n)", "(1 - gamma*mu)**N*R2 + gamma*sigma2/(mu*n**2)"
@@ -68,3 +69,9 @@ def test_a_diverging_run_contradicts_a_claim_about_its_mean(take, stride):
     assert not answer.ok and str(answer).startswith("Contradicted: the run is")
     assert answer.mean[-1] == pytest.approx(np.mean(runs.values["grad_norm"][0, :-1:stride]))
     assert "claimed_steps" not in answer.time_to()
+
+
+def test_a_worst_case_shows_a_constant_that_is_slightly_too_small():
+    sharp = claim("0.99*L*R2/(4*N*gamma*L + 2)", measure="function_gap", setting=vr.Setting(), lets={"mu": "0"})
+    found = short_search._refute_by_worst_case(sharp)
+    assert vr.replay(stored_with_claim(sharp, found.witness)).reproduced

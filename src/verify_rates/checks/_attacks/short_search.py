@@ -10,23 +10,30 @@ others.  Three searches follow each other, until one has a verified counterexamp
 
 from __future__ import annotations
 
+import math
 from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates.checks._attacks.faces.terms import has_errors
 from verify_rates.checks._attacks.growth.finding import Finding, untested
 from verify_rates.checks._attacks.growth.search import search_claim
-from verify_rates.checks._attacks.small_problems.joint_finding import with_small_problems
-from verify_rates.checks._attacks.worst_cases import any_refutes, usual_points, worst_cases_at
+from verify_rates.checks._attacks.points.arenas import possible_draws
+from verify_rates.checks._attacks.small_problems.joint_finding import ON_PARABOLAS, with_small_problems
+from verify_rates.checks._attacks.worst_cases import _count_oracle_calls, any_refutes, usual_points, worst_cases_at
 from verify_rates.checks._base.control import BLIND
 from verify_rates.checks._base.declaration_checks import Broken
 from verify_rates.checks._base.ties import require_ties
 from verify_rates.checks._base.work_budget import allowed
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._start_and_rounds import possible_words
+from verify_rates.solvers._tracing.tracer import WORDS
+from verify_rates.solvers.method import get_method
+from verify_rates.theory._symbolic.assumptions.classes import get_class
 from verify_rates.theory.claims import Claim
 
 SECONDS = 10.0  # of counted work, for the first search and again for the third; most end far sooner
 SHARE_OF_SMALL = 0.2  # of the work that ``check`` gives to small problems
+MOST_CALLS = 6  # gradients and messages of a worst case
 SEED = 0
 
 
@@ -48,8 +55,14 @@ def search_briefly(claim: Claim) -> Finding:
 
 
 def _refute_by_worst_case(claim: Claim) -> Finding | None:
+    """Solving is not counted as work, so only small programs are tried, whose solution is an instance already."""
+    method = get_method(claim.method)
+    is_linear = ON_PARABOLAS.issuperset(possible_words(method).intersection(WORDS))
+    if not is_linear or possible_draws(method) or any(get_class(term.kind).necessary for term in claim.setting.terms):
+        return None
     with suppress(Unsupported, UsageError):
-        points = usual_points(claim, SEED)
+        most_steps = MOST_CALLS / max(1, _count_oracle_calls(method))
+        points = [point for point in usual_points(claim, SEED) if point.get("N", math.inf) <= most_steps]
         for point in points[:1] if has_errors(claim) else points:  # noise and compression make a program dear
             checks = worst_cases_at(replace(claim, partial=True), [point])
             if any_refutes(checks):
