@@ -14,7 +14,8 @@ from verify_rates.theory._symbolic.vectors.algebra import binary_literals
 # What reading a file's description of a method can raise.
 UNREADABLE = (UsageError, Unsupported, ValueError, TypeError, AttributeError, ArithmeticError, LookupError)
 Arguments = ParamSpec("Arguments")
-_LATER_HYPERS = {"marina": ("warm",)}  # a release had the method without them, and took the steps of their defaults
+# A release had the method without them, and took the steps of their defaults.
+_LATER_HYPERS = {"marina": ("warm",), "ef21": ("warm",)}
 
 
 class OtherMethod(Refused):
