@@ -50,3 +50,10 @@ def test_a_theorem_needs_its_fixed_graph_and_a_rule_for_each_clause():
             claimed_bounds(claim, changing, [1])
     with pytest.raises(Unmet, match="something new"):
         claimed_bounds(replace(theorem, clauses=(Assumed("new", "something new"),)), fixed, [1])
+
+
+@pytest.mark.slow
+def test_a_theorem_that_lacks_a_hyper_parameter_is_about_its_default():
+    theorem = stored_theorem("marina.nonconvex")
+    hyper = {name: value for name, value in theorem.said.hyper.items() if name != "warm"}
+    assert read_claim(replace(theorem, said=theorem.said._replace(hyper=hyper))).lets["warm"] == "0"

@@ -173,8 +173,13 @@ def claim(**changed):
     return vr.Claim("mine.1", "SGD", method="gd", measure="distance", setting=setting, source="notes", **fields)
 
 
+@pytest.fixture
+def without_search(monkeypatch):
+    monkeypatch.setattr("verify_rates._guarantees.claims.beyond_runs._needs_search", lambda claim: False)
+
+
 @pytest.mark.slow
-def test_a_claim_is_evaluated_at_the_constants_of_the_run():
+def test_a_claim_is_evaluated_at_the_constants_of_the_run(without_search):
     proved = vr.guarantee(run(), claim=claim())
     assert proved.claimed[-1] == pytest.approx(0.96**40 * 9 + 0.2 * 0.1 / (0.2 * 4))
 
@@ -201,7 +206,7 @@ def test_the_bounds_of_deco_need_no_further_constants(delayed, name, shown):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("gamma", "applies"), [(0.2, True), (0.5, True), (0.6, False)])
-def test_a_free_multiple_of_the_step_size_is_read_from_the_run(gamma, applies):
+def test_a_free_multiple_of_the_step_size_is_read_from_the_run(gamma, applies, without_search):
     proved = vr.guarantee(run(hyper={"gamma": gamma}), claim=claim(lets={"gamma": "c/(2*L)"}, when=("c <= 1",)))
     assert (proved.claimed is not None) == applies
 

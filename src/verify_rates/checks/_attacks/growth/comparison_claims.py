@@ -122,9 +122,11 @@ def claim_of_theorem(theorem: Theorem, method: Method) -> Claim:
     claim = claim_of_law(law, method)
     workers = 1 if problem["n"] == 1 else "any"
     gossips = said.one_matrix or "mixing" in problem  # s is the root of rho only on a graph that does not change
+    # A certificate may be older than a hyper-parameter, and is then about its default.
+    later = {name: value for name, value in theorem.method.hyper._field_defaults.items() if name not in theorem.hyper}
     return replace(
         claim,
-        lets={**{name: str(value) for name, value in law.numbers.items()}, **claim.lets},
+        lets={**{name: str(value) for name, value in (later | law.numbers).items()}, **claim.lets},
         when=claim.when if theorem.steps == 1 else (*claim.when, f"N % {theorem.steps} == 0"),
         setting=replace(claim.setting, functions=problem["functions"], n=workers, one_matrix=gossips),
     )
