@@ -127,8 +127,8 @@ def test_what_knows_no_weights_says_so(what):
         NEED_EQUAL_WORKERS[what](ridge(weights="size"))
 
 
-def test_a_run_with_weights_gets_no_guarantee():
-    run = vr.simulate("gd", ridge(weights="size"), {"gamma": 0.1}, steps=2, engine="numpy")
+def test_local_steps_with_weights_get_no_guarantee():
+    run = vr.simulate("local_sgd", ridge(weights="size"), {"gamma": 0.1, "H": 2}, steps=2, engine="numpy")
     assert "needs equal workers" in vr.guarantee(run).why
 
 

@@ -84,6 +84,7 @@ class ToTarget:
         start = float(steepest.per_squared_distance(str(asked.measure))) * float(asked.initial_value)
         return rounds_to(self.target, quadratics.slowest.factor, start, self.bounds.floor_lower or 0)
 
+    @one_thread()
     def at_share(self, share: float) -> Rate:
         return rate_of(self.bounds, self.hyper, [self.bounds.hastily(share, accuracy=TUNING_ACCURACY)])
 
