@@ -72,6 +72,7 @@ RELATIONS = ("<=", ">=", "==")
 TAKES = ("last", "best", "mean", "mean_of_rounds", "average_iterate", "run")
 CONTRACTION = "contraction"  # as a measure: the factor of squared distances in a round
 COMPRESSORS = {"contractive": "delta", "absolute": "Delta2", "unbiased": "omega"}  # classes, and the letter of each
+_COLD_START = [0]  # this very list marks a domain that no author has written, and that a changed claim drops
 _GROWTHS = ("noise_growth", "dissimilarity")  # each is a field of a Setting, and a letter
 PUBLISHED, BESIDE, OWN = "a paper", "code, docs or a description of a paper", "an own reading or derivation"
 ORIGINS = {
@@ -463,6 +464,17 @@ class Claim(Typeset):
             self._require_growths()
         except UsageError as mistake:
             raise UsageError(f"claim {self.id}: {mistake}") from None
+        self._keep_cold_start()
+
+    def _keep_cold_start(self) -> None:
+        """A claim covers every value of a switch.  But ``ef21`` was released without ``warm``, so it must be named."""
+        domain = {name: values for name, values in self.domain.items() if values is not _COLD_START}
+        if self.method == "ef21" and not self.check and _is_built_in(get_method(self.method)):
+            texts = str((self.bound, self.when, self.lets, self.grid, self.runs, domain))
+            if not re.search(r"\bwarm\b", texts):
+                domain["warm"] = _COLD_START
+        if domain != self.domain:
+            object.__setattr__(self, "domain", domain)
 
     def _require_growths(self) -> None:
         """A formula may use a growth only if the setting has it.  Otherwise it would be a free number."""

@@ -1,5 +1,6 @@
 """Schedules, weights, warm starts and long rounds get their bounds, and other runs get a true reason."""
 
+import json
 import math
 from dataclasses import replace
 from types import SimpleNamespace
@@ -12,8 +13,10 @@ from verify_rates._guarantees import noise_choice
 from verify_rates._guarantees.prediction import _ends_of_rates
 from verify_rates._guarantees.run_rate import _moves_like_adam, class_of_run
 from verify_rates._guarantees.tuned_bound import tuned_bound
+from verify_rates.proofs_check.checker import seal
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov.proof.rate_program import RateProgram
+from verify_rates.theory._lyapunov.stored import FOLDER
 
 pytestmark = pytest.mark.slow
 SHARES, LAM, GAMMA, STEPS = np.array([0.85, 0.05, 0.05, 0.05]), 0.01, 0.05, 300
@@ -131,3 +134,25 @@ def test_a_rate_below_those_that_work_gets_both_ends():
 
 def test_a_round_of_one_step_has_no_factor_in_its_mean():
     assert vr.rate("gd", {"gamma": 0.5}, n=1, take="mean_of_steps", sigma2=1).inequality.startswith("mean_{t<k} ")
+
+
+def test_warm_ef21_begins_with_a_step_of_gradient_descent():
+    e = vr.Experiment("ef21(lr=0.1, warm=1)", "quadratic(d=2, mu=0.5)", compressor="topk:1", steps=1)
+    plain = vr.simulate("gd", "quadratic(d=2, mu=0.5)", {"gamma": 0.1}, steps=1)
+    assert vr.simulate(e).final["x"] == pytest.approx(plain.final["x"])
+    assert vr.guarantee(e.replace(steps=50, measure="distance")).verdict == "passed"
+
+
+def test_a_theorem_from_before_the_warm_start_opens_and_does_not_cover_it(tmp_path):
+    earlier, file = json.loads((FOLDER / "ef21.strong.json").read_text()), tmp_path / "earlier.json"
+    del earlier["about"]["hyper"]["warm"]
+    file.write_text(json.dumps(earlier | {"sha256": seal(earlier)}))
+    e = vr.Experiment("ef21(lr=0.05)", "quadratic(d=2, mu=0.5)", compressor="topk:1", steps=80)
+    assert vr.guarantee(e, claim=str(file)).verdict == "passed"
+    assert "does not apply" in str(vr.guarantee(e.replace(warm=1), claim=str(file)))
+
+
+def test_a_claim_about_ef21_covers_the_warm_start_only_if_it_names_it():
+    claim = vr.Claim("own.1", "It waits.", "ef21", measure="distance", bound="V0", when=("N <= 1",), source="derived")
+    assert claim.domain == {"warm": [0]}
+    assert replace(claim, lets={"warm": "1"}).domain == replace(claim, method="gd").domain == {}

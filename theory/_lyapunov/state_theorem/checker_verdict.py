@@ -59,7 +59,13 @@ def checked(certificate: Data, method: str | Method | None, measure: Measure | N
         raise Refused("it certifies a rate for given parameter values, and not a theorem for all parameters")
     statement = statement_of(certificate, method, measure)
     require_subject(certificate, lambda: statement)
-    return said, statement.question
+    return _with_later_switches(said, statement.question), statement.question
+
+
+def _with_later_switches(said: Accepted, question: Question) -> Accepted:
+    """A certificate from before a method got a switch is about its default alone, at which it was traced again."""
+    missing = {name: str(getattr(question.hyper, name)) for name in question.method._switches if name not in said.hyper}
+    return said._replace(hyper={**said.hyper, **missing})
 
 
 def checked_lemmas(certificate: Data, method: Method, measure: Measure) -> tuple[Accepted, Question, Data]:
@@ -69,7 +75,7 @@ def checked_lemmas(certificate: Data, method: Method, measure: Measure) -> tuple
     if "wider" in certificate[LEMMAS]:
         require_subject(subject, lambda: statement)
     every_H = EveryH("H", "1", "0", []) if "summed" in subject else None  # its formulas have H already
-    return said._replace(every_H=every_H), statement.question, subject
+    return _with_later_switches(said, statement.question)._replace(every_H=every_H), statement.question, subject
 
 
 def conjectured(statement: RateStatement) -> tuple[Accepted, Question]:
