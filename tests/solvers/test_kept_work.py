@@ -8,6 +8,7 @@ import pytest
 import verify_rates as vr
 from verify_rates.solvers._caching import kept_work, result_cache
 from verify_rates.solvers._caching.result_cache import Kept
+from verify_rates.solvers._engine.kept_runs import keeping_runs
 
 
 @pytest.fixture(autouse=True)
@@ -92,3 +93,18 @@ def test_a_topic_does_not_outgrow_its_limit(tmp_path, monkeypatch):
     for key in range(20):
         Kept("stamp", "test").keep(key, "x" * 1000)
     assert len(list((tmp_path / "test").iterdir())) == 5
+
+
+@pytest.mark.slow
+def test_kept_runs_have_the_bits_of_new_ones(monkeypatch):
+    def values(**changes):
+        options = {"steps": 100, "seeds": 2, "compressor": "randk:1"} | changes
+        history = vr.simulate("ef_sgd", "quadratic(n=4, d=3, sigma2=1)", {"gamma": 0.1}, **options)
+        return history.to_dict() | {"settings": None, "final": history.final["x"].tolist()}
+
+    changes = [{}, {"seed": 1}, {"seeds": [1, 2]}, {"every": 2}, {"measures": "distance"}, {"dtype": "float32"}]
+    new = [values(**change) for change in changes]
+    with keeping_runs():
+        assert [values(**change) for change in changes] == new
+        monkeypatch.setattr("verify_rates.solvers._engine.run.run_on", lambda *_: pytest.fail("it ran again"))
+        assert [values(**change) for change in changes] == new
