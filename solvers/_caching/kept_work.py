@@ -72,7 +72,9 @@ def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
         return
     single = getattr(problem, "single", problem)  # of accumulated gradients
     has_own_code = is_own(single) or hasattr(single, "terms") or getattr(single, "runs_on_arrays", False)
-    if has_own_code or (content := fingerprint_of(problem)) is None:
+    if has_own_code or any(map(callable, vars(single).values())):
+        raise _NoKey
+    if (content := fingerprint_of(problem)) is None:
         raise _NoKey
     yield content
     # These notice a change in place of an array that the problem has made from its options.

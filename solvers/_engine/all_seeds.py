@@ -26,7 +26,8 @@ ENTRYWISE = {"mean", "total", "spread", "gathered", "seldom", "delay", "sqrt", "
 JOINABLE = {*ENTRYWISE, *FUNCTIONS, "field", "const", "test", "pin", "grad", "compress", "gossip"}
 DRAWS_AT_ONCE = 2**14
 JOINED_ENTRIES = 2**17  # of the largest array of a step; a larger one would leave the processor's cache
-MOST_ENTRIES = 2**24  # of the states of all seeds
+MOST_ENTRIES = 2**24  # of the states and generators of all seeds
+GENERATOR_ENTRIES = 256  # that take as much memory as one generator with its share of a world
 MANY_MODELS = 2000  # from so many on, one pass pays on small data too
 
 
@@ -90,7 +91,8 @@ class Layout:
 def layout_of(plan: Plan, seeds: int, *, keeps_bits: bool = True) -> Layout | None:
     """Return None if the seeds must run one after the other."""
     problem = linear_model(plan)
-    if problem is None or plan.keep_states or plan.method.shapes or seeds * plan.size > MOST_ENTRIES:
+    entries = seeds * (plan.size + GENERATOR_ENTRIES * (plan.n + 1))
+    if problem is None or plan.keep_states or plan.method.shapes or entries > MOST_ENTRIES:
         return None
     try:
         graphs = plan.method.program.every(plan.hyper(0), plan.moving)

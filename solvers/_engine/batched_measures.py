@@ -51,9 +51,12 @@ class LinearModel(Protocol):
 
 def linear_model(plan: Plan) -> LinearModel | None:
     """Return the problem if the job's measures can wait."""
-    is_linear = hasattr(type(plan.problem), "_values_at") and not is_own(plan.problem)
+    if not hasattr(type(plan.problem), "_values_at") or is_own(plan.problem):
+        return None
+    if vars(plan.problem).keys() & {"value", "grads"}:  # a user has replaced one, and it must be called
+        return None
     are_plain = plan.measures and all(function in MEASURES for function in plan.measures.values())
-    return cast(LinearModel, plan.problem) if is_linear and are_plain and not (plan.track or plan.running) else None
+    return cast(LinearModel, plan.problem) if are_plain and not (plan.track or plan.running) else None
 
 
 def beats_kernels(plan: Plan) -> bool:
