@@ -92,7 +92,10 @@ def test_the_class_has_the_constants_of_each_worker():
     [
         ({"problem": "svm(data=breast_cancer, lam=0, batch=2)"}, "bounded variance"),
         ({"problem": "quadratic(noise=student, tail=1.5, scale=1)"}, "bounded variance"),
-        ({"method": "heavy_ball", "hyper": {"gamma": 0.1, "beta": "1/(t+2)"}}, "beta follows a schedule"),
+        (
+            {"method": "heavy_ball", "hyper": {"gamma": 0.1, "beta": [0.5, 0.4, 0.3, 0.2, 0.1]}},
+            "beta follows a schedule",
+        ),
         ({"method": "heavy_ball", "hyper": {"gamma": 0.1, "beta": 1.5}}, "diverges"),
         ({"method": "ef_sgd", "compressor": "sign"}, "not contractive"),
         (
