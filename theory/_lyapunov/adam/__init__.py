@@ -9,5 +9,4 @@ a is linear, and ``||z||^2`` has a quadratic recursion.  So the proof keeps the 
     corrections.py     takes the bias correction out of the step
     long_run.py        two further facts, which lower the floor
     clipped_root.py    the simpler case of a divisor that is clipped
-    bounded_moves.py   why convex functions get no rate
 """
