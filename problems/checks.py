@@ -154,7 +154,7 @@ def _origin(problem: Oracle) -> np.ndarray:
 def _is_single(problem: Oracle) -> bool:
     """Whether the problem returns numbers in float32."""
     x = _origin(problem) + SCALES[1] * np.random.default_rng(0).standard_normal(problem.d)
-    return FLOAT32 in map(precision_of_numbers, (problem.grads(x), problem.value(x)))
+    return FLOAT32 in (precision_of_numbers(problem.grads(x)), precision_of_numbers(problem.value(x)))
 
 
 @np.errstate(all="ignore")

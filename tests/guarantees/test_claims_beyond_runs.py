@@ -75,3 +75,13 @@ def test_a_worst_case_shows_a_constant_that_is_slightly_too_small():
     sharp = claim("0.99*L*R2/(4*N*gamma*L + 2)", measure="function_gap", setting=vr.Setting(), lets={"mu": "0"})
     found = short_search._refute_by_worst_case(sharp)
     assert vr.replay(stored_with_claim(sharp, found.witness)).reproduced
+
+
+@pytest.mark.exhaustive(in_ci=["gossip_sgd"])
+@pytest.mark.parametrize("method", ["gossip_sgd", "ef_sgd", "cgd"])
+def test_a_claim_that_names_no_graph_or_compressor_does_not_escape(method):
+    links = {"topology": "ring"} if method == "gossip_sgd" else {"compressor": "topk:3"}
+    e = vr.Experiment(method, "quadratic(n=4, d=4, mu=0.25)", {"lr": 0.1}, steps=100, measure="distance", **links)
+    fields = {"when": ("gamma <= 1/(8*L)", "mu > 0"), "setting": vr.Setting(per_worker=True)}
+    answer = vr.guarantee(e, claim=claim("2*(1 - gamma*mu/2)**N*R2", method=method, **fields))
+    assert answer.verdict != "passed", answer

@@ -68,7 +68,7 @@ def test_rows_data_and_copies_have_the_same_times(sweep, tmp_path):
 @slow
 def test_the_conditions_stand_in_a_caption_that_can_be_left_out(sweep):
     figure = sweep.plot(x="bandwidth", labels=["sparse", "dense"])
-    assert figure.axes[0].get_xlabel() == "bandwidth" and words(figure.get_supxlabel()) == sweep.caption()
+    assert figure.axes[0].get_xlabel() == "bandwidth" and words(figure.get_supxlabel()) == sweep.caption("bandwidth")
     assert "latency 10 ms" in sweep.caption() and legend_of(figure) == ["sparse", "dense", "tuned runs", "proved"]
     for style in ({"caption": False}, {"title": ""}, {"ax": Figure().subplots()}):
         assert not sweep.plot(x="bandwidth", **style).get_supxlabel()
@@ -129,6 +129,31 @@ def test_the_exact_expectation_has_a_time():
 def test_a_price_is_said_only_of_the_settings_that_pay_it():
     text = words(vr.guarantee(NOISY.replace(lr=0.5, steps=9), over={"accumulate": [1, 4]}, take="last"))
     assert "ideal parameter server. accumulate=4: 4 batches a gradient." in text
+
+
+@slow
+def test_the_default_caption_is_that_of_the_default_figure(sweep):
+    assert words(sweep.plot().get_supxlabel()) == sweep.caption() and "no ranking" in sweep.caption()
+
+
+@pytest.mark.exhaustive
+def test_defaults_are_named_and_given_rates_are_not_called_tuned():
+    e = PLAIN.replace(lr=0.1, steps=6, target=0.1)
+    answers = vr.guarantee(e, over={"method": ["sgd", "diloco(H=2)"]}, tune=True)
+    assert "At the given learning rates, " in str(answers) and "tuned by runs" not in answers.caption("method")
+    assert all("alpha = 0.7, beta = 0.9" in words(text) for text in (answers, answers.caption("method")))
+    assert legend_of(answers.plot())[0] == "sgd"
+
+
+def test_workers_compete_only_on_the_same_data():
+    for problem, places in (("quadratic", 2), ("logistic", 1)):
+        settings = read_settings(vr.Experiment("gd", problem), {"workers": [2, 4]})
+        assert len({setting.place for setting in settings}) == places
+
+
+@slow
+def test_a_schedule_without_seconds_keeps_its_verdict():
+    assert vr.guarantee(PLAIN.replace(method="local_sgd", lr=0.1, H=[1, 1, 2, 2], steps=4)).verdict == "inconclusive"
 
 
 def test_what_a_method_inherits_is_named():

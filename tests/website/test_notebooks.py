@@ -23,6 +23,7 @@ MAX_BYTES = 250_000
 ABSOLUTE_PATH = re.compile(r"/(?:tmp|home|root|Users|usr|var|opt)/|site-packages")
 # What the text of each notebook relies on, as patterns of its outputs.
 FINDINGS = {
+    "tutorial": ("Passed: in each of 16 settings", "In tuned runs"),
     "delay_and_compression": (r"best at tau = [1248], delta = 0\..* faster than SGD", "momentum .* beats every cell"),
     "compare_on_your_model": ("until the held-out loss is", "that Adam reaches in 32 steps", "4 clients"),
     "compare_with_bounds": (
@@ -57,6 +58,7 @@ FINDINGS = {
     ),
 }
 HANDED_OVER = {
+    "tutorial": ("times.csv", "tuned_seconds"),
     "delay_and_compression": ("map.csv", "method,tau,delta"),
     "compare_on_your_model": ("losses.pdf", "held-out loss"),
     "compare_with_bounds": ("test_my_method.py", "assert_agrees"),
@@ -66,6 +68,7 @@ HANDED_OVER = {
     "test_an_optimiser": ("test_optimiser.py", "vr.conforms"),
 }
 PICTURES = {
+    "tutorial": 1,
     "delay_and_compression": 2,
     "compare_on_your_model": 2,
     "compare_with_bounds": 1,

@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates._arguments.spellings import has_values, split_method
-from verify_rates._experiment.record import Experiment
+from verify_rates._experiment.record import Experiment, is_schedule
 from verify_rates._pricing.axes import READERS, read_values
 from verify_rates._pricing.number_formats import format_quantity
 from verify_rates._pricing.run_seconds import NETWORK_OPTIONS
@@ -64,7 +64,10 @@ class Setting(NamedTuple):
     @property
     def place(self) -> Place:
         """Settings are rivals if they share it: their network, and their task."""
-        return tuple((name, self.typed(name)) for name in self.labels if name in OF_THE_TASK | self.of_network)
+        shared = OF_THE_TASK | self.of_network
+        if getattr(self.experiment.problem, "data", None) is None:  # more workers then bring new functions
+            shared |= {"workers"}
+        return tuple((name, self.typed(name)) for name in self.labels if name in shared)
 
     def typed(self, name: str) -> str:
         return self.labels[name].removeprefix(f"{name}=")
@@ -158,7 +161,7 @@ def _label(name: str, value: object) -> str:
     if name == "method" and isinstance(value, tuple):
         if len(value) != 2 or not isinstance(value[1], Mapping):
             raise UsageError("write a method with its values as 'local_sgd(H=4)', or as (my_method, {'H': 4}).")
-        values = ", ".join(f"{key}={number}" for key, number in value[1].items())
+        values = ", ".join(f"{key}={'schedule' if is_schedule(number) else number}" for key, number in value[1].items())
         return f"method={_name_of(value[0])}({values})"
     return f"{name}={_name_of(value)}"
 

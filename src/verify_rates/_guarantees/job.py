@@ -211,7 +211,9 @@ class Job:
         require_choosable(experiment)
         doing("preparing the run")
         trial = first_step(experiment)
-        if clock := clock_of_runs(trial):
+        # A schedule of H has no seconds, but its runs still get a verdict.
+        has_schedule = any(isinstance(value, list) for value in setup_of(trial).hyper.values())
+        if (clock := clock_of_runs(trial)) and not has_schedule:
             clock.seconds_after(1)
         if self.claim:
             require_comparable(self.claim, setup_of(trial))

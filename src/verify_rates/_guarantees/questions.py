@@ -76,8 +76,8 @@ def _rate(rate: Function, experiment: Experiment, options: dict[str, object]) ->
     answer = cast("Rate", rate(setup.method, in_numbers(experiment, dict(experiment.hyper)), **asked | options))
     if answer.ok or options.keys() & of_run.arguments.keys():  # then the user has chosen another class
         return answer
-    why = f"{answer.why.rstrip('.')}. {describe_class(setup, answer)}. {NARROWER_CLASSES}"
-    return dataclasses.replace(answer, why=why)
+    reason = f"{answer.why.rstrip('.')}. {describe_class(setup, answer)}. {NARROWER_CLASSES}"
+    return dataclasses.replace(answer, why=reason)
 
 
 def _timeline(timeline: Function, experiment: Experiment, options: dict[str, object]) -> object:

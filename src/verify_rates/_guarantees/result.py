@@ -290,7 +290,7 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         return views.figure(self, path, x=x, style=style)
 
     def caption(self, x: str | None = None) -> str:
-        """The caption of the figure with this ``x``, as plain text.  By default, it is that of a figure of times."""
+        """The caption of the figure with this ``x``, as plain text."""
         return str(views._derived("_guarantees", "_CAPTIONS", self, x))
 
     def details(self) -> str:

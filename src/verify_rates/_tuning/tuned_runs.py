@@ -7,6 +7,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
+import numpy as np
+
 from verify_rates._experiment.record import Experiment
 from verify_rates._pricing.run_seconds import RunClock
 from verify_rates.solvers._engine.history import Setup
@@ -56,8 +58,8 @@ class TunedRuns:
         low, high = self.interval
         if clock is None or not math.isfinite(self.steps):
             return TunedTime(self.steps, low, high, ())
-        seconds = clock.seconds_after
-        return TunedTime(seconds(self.steps), seconds(low), seconds(high), clock.seconds_by_start(self.steps))
+        low, seconds, high = map(float, clock.seconds(np.array([low, self.steps, high])))
+        return TunedTime(seconds, low, high, clock.seconds_by_start(self.steps))
 
 
 class TunedTime(NamedTuple):

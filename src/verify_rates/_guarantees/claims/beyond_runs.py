@@ -20,6 +20,7 @@ from verify_rates.theory.claims import Claim, claims
 with later():
     from verify_rates.checks._attacks.quantifiers.check import is_quantified
     from verify_rates.checks._attacks.short_search import search_briefly
+    from verify_rates.checks._base.ignored_symbols import letters_in_texts
     from verify_rates.checks.reports.witness import stored_with_claim
 
 OF_A_CURVE = {"N", "V0", "R2", "F0", "G0"}  # a bound in these alone has the numbers of one experiment in it
@@ -39,7 +40,7 @@ def judge_beyond_runs(answers: Mapping[str, Guarantee], claim: Claim | None) -> 
         covered = {name: replace(answer, _tested_claim=None) for name, answer in covered.items()}
     else:
         try:
-            found = _search(claim)
+            found = _search(claim, gossips=any(one.history.settings["topology"] for one in covered.values()))
         except KeyboardInterrupt:
             if len(answers) == 1:
                 raise
@@ -54,7 +55,7 @@ def _needs_search(claim: Claim) -> bool:
     return claim.expect == "fails" or claims().get(claim.id) != claim
 
 
-def _search(claim: Claim) -> Finding:
+def _search(claim: Claim, *, gossips: bool) -> Finding:
     has_conditions = bool(claim.when or claim.lets or claim.domain)
     is_known_false = claim.expect == "fails"
     if not (has_conditions or is_known_false) and symbols_in(claim.bound) <= OF_A_CURVE:
@@ -72,6 +73,12 @@ def _search(claim: Claim) -> Finding:
         return Finding(Verdict.INCONCLUSIVE, sentence, witness=witness)
     if is_known_false:
         return Finding(Verdict.INCONCLUSIVE, "But the claim is known to be false; `check` looks for a counterexample.")
+    if found.outcome == "consistent" and gossips and "rho" not in letters_in_texts(claim):
+        # The search varies the graph only if rho is named.  The author may have meant some graphs only.
+        found = search_briefly(replace(claim, when=(*claim.when, "rho < 1")))
+        if found.check:
+            sentence = f"But the claim does not limit rho, and fails on some graph: {_describe(found.check)}."
+            return Finding(Verdict.INCONCLUSIVE, sentence)
     if found.outcome == "consistent":
         return Finding(Verdict.PASSED, "A short search of harder problems agrees, and `check` searches further.")
     return Finding(Verdict.INCONCLUSIVE, f"But harder problems leave the claim open: {found.reason}. Try `check`.")

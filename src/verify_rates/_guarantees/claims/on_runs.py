@@ -32,8 +32,11 @@ def with_claim(answer: Guarantee, claim: Claim) -> Guarantee:
     if answer.rate is None:
         try:
             answer = _with_claimed_errors(answer, claim)
-        except (Unmet, Unsupported, UsageError):
-            return replace(answer, notes=(*answer.notes, f"so the claim {claim.id} is not tested"))
+        except (Unmet, Unsupported, UsageError) as why:
+            finding = Finding(
+                Verdict.INCONCLUSIVE, f"The claim cannot be held against these runs: {str(why).rstrip('.')}."
+            )
+            return replace(answer, notes=(*answer.notes, f"so the claim {claim.id} is not tested"), _finding=finding)
     like = answer.rate or answer._like
     try:
         if like and (skips_start(like) or stride_of_mean(like) != stride_of(claim.take, setup.method, setup.hyper)):

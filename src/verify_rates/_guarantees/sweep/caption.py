@@ -8,9 +8,10 @@ from pathlib import Path
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.times import describe_goal
-from verify_rates._guarantees.grid import short_name
+from verify_rates._guarantees.grid import Setting, short_name
 from verify_rates._guarantees.result import Guarantees
-from verify_rates._guarantees.sweep.winners import Timings, timings_of, warn_of_tuning, was_tuned
+from verify_rates._guarantees.sweep.remarks import name_untyped_values, say_once
+from verify_rates._guarantees.sweep.winners import Timings, has_only_given_rates, timings_of, warn_of_tuning, was_tuned
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._pricing.run_seconds import network_in_words
 from verify_rates._support.lists import counted, join_with_and
@@ -18,12 +19,16 @@ from verify_rates.errors import found
 from verify_rates.solvers._data_paths import without_options
 
 AXES_OF_ERRORS = ("steps", "rounds", "bits", "seconds")
-OF_ERRORS = "Solid: runs at the learning rates of their bounds, where they have one. Dashed: these bounds."
+OF_ERRORS = "Solid: runs whose learning rates are not tuned, so this is no ranking. Dashed: their proved bounds."
+
+
+def read_axis(x: str | None, setting: Setting) -> str:
+    usual = "steps" if setting.experiment.network is None else "seconds"
+    return found(x or usual, [*AXES_OF_ERRORS, *setting.labels], "axis")
 
 
 def write_caption(answers: Guarantees, x: str | None) -> str:
-    varied = next(iter(answers._settings.values())).labels
-    x = x and found(x, [*AXES_OF_ERRORS, *varied], "axis")
+    x = read_axis(x, next(iter(answers._settings.values())))
     sentences = [OF_ERRORS] if x in AXES_OF_ERRORS else list(_on_times(answers, timings_of(answers)))
     if task := _shared(_describe_task(one.experiment) for one in answers._settings.values()):
         sentences.append(f"Task: {task}.")
@@ -40,7 +45,7 @@ def describe_mean(*, is_weighted: bool) -> str:
 
 def _on_times(answers: Guarantees, timings: Timings) -> Iterator[str]:
     goals = dict.fromkeys(describe_goal(one.measure, one.share).removeprefix("To ") for one in timings.values())
-    yield f"Time to {' or '.join(goals)}."
+    yield f"Time to {next(iter(goals))}." if len(goals) == 1 else "Time to each setting's target."
     takes = dict.fromkeys(
         describe_mean(is_weighted=one.answer._is_weighted) if one.answer.running_mean else "last iterate"
         for one in timings.values()
@@ -49,11 +54,12 @@ def _on_times(answers: Guarantees, timings: Timings) -> Iterator[str]:
     bounded = " or the ".join(takes) or "last iterate"
     unproved = [name for name, one in timings.items() if math.isinf(one.steps["proved"])]
     if any(map(was_tuned, timings.values())):
-        yield "Solid: first arrival of the last iterate, at learning rates tuned by runs."
-        dashed = f"Dashed: proved for the {bounded}, at the learning rates of the bounds."
+        rates = "the given learning rates" if has_only_given_rates(timings) else "learning rates tuned by runs"
+        yield f"Solid, with circles: first arrival of the last iterate, at {rates}."
+        dashed = f"Dashed, with triangles: proved for the {bounded}, at the learning rates of the bounds."
     else:
-        yield f"Solid: the {bounded} in runs whose learning rates are not tuned."
-        dashed = "Dashed: proved for these runs."
+        yield f"Solid, with circles: the {bounded} in runs whose learning rates are not tuned."
+        dashed = "Dashed, with triangles: proved for these runs."
     if len(unproved) == len(timings):
         yield "No time is proved."
     else:
@@ -61,21 +67,26 @@ def _on_times(answers: Guarantees, timings: Timings) -> Iterator[str]:
         if unproved:
             names = dict.fromkeys(short_name(answers._settings[name].name_of_runs) for name in unproved)
             yield f"No time is proved for {join_with_and(names)}."
-    outer = (name for name, one in timings.items() if one.tuned and len(one.tuned.hyper) > 1)
-    if names := dict.fromkeys(short_name(answers._settings[name].name_of_runs) or "the method" for name in outer):
-        yield f"The outer learning rate of {join_with_and(names)} is tuned too."
+    untyped = {
+        setting.name_of_runs: list(name_untyped_values(answers[name], setting, timings[name]))
+        for name, setting in answers._settings.items()
+    }
+    yield from say_once(untyped, {})
     yield from warn_of_tuning(answers, timings)
 
 
 def _describe_task(experiment: Experiment) -> list[str]:
     problem = experiment._problem
     data, _ = without_options(getattr(problem, "data", None))
-    options = {name: getattr(problem, name, None) for name in ("lam", "batch")}
+    names = ("d", "L", "mu", "sigma2", "zeta2_star") if data is None else ("lam", "batch", "shards")
+    options = {name: getattr(problem, name, None) for name in names}
+    options["dtype"] = getattr(experiment.dtype, "__name__", experiment.dtype)
     options |= {"accumulate": None if experiment.accumulate == 1 else experiment.accumulate}
     return [
         f"{problem.name} on {Path(data).name}" if isinstance(data, str | Path) else problem.name,
         *(f"{name} = {_format(value)}" for name, value in options.items() if value),
         counted(problem.n, "worker"),
+        *([] if experiment.x0 is None else ["from a given start"]),
         experiment._method.title or experiment._method.name,
         *(
             f"{name} = {_format(value)}"

@@ -11,7 +11,7 @@ from verify_rates._guarantees.grid import Setting, short_name
 from verify_rates._guarantees.result import Guarantees
 from verify_rates._guarantees.sweep.caption import describe_mean
 from verify_rates._guarantees.sweep.rows import learning_rate_of
-from verify_rates._guarantees.sweep.winners import Timings, was_tuned
+from verify_rates._guarantees.sweep.winners import Timings, has_only_given_rates, was_tuned
 from verify_rates._guarantees.timing import KINDS, Timing
 from verify_rates._pricing.number_formats import format_number
 from verify_rates._support.screen import Table
@@ -42,7 +42,8 @@ def _table(settings: Mapping[str, Setting], timings: Timings, *, is_tuned: bool)
     kinds = [kind for kind in KINDS if kind == "proved" or any(kind in one.kinds for one in checked)]
     is_bounded = is_tuned and all(one.answer.ok for one in checked)
     titles = ["under the bound" if kind == "simulated" and is_bounded else kind for kind in kinds]
-    header = ["  setting", *(["lr", "tuned"] if is_tuned else []), "lr", *titles]
+    of_tuner = "first arrival" if has_only_given_rates(timings) else "tuned"
+    header = ["  setting", *(["lr", of_tuner] if is_tuned else []), "lr", *titles]
 
     blocks: dict[str, list[list[str]]] = {}
     for name, timing in timings.items():

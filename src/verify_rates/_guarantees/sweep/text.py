@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import html
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 
 from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.grid import Setting, short_name
@@ -20,11 +20,11 @@ from verify_rates._guarantees.report import (
     warn_of_one_seed,
 )
 from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.sweep.remarks import name_untyped_values, say_once
 from verify_rates._guarantees.sweep.tables import list_prices, make_tables
 from verify_rates._guarantees.sweep.winners import Timings, describe_winners, timings_of, warn_of_tuning, was_tuned
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict, name_runs
-from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import in_columns, paragraphs
 
 
@@ -55,13 +55,21 @@ def _warnings(answers: Guarantees, timings: Timings) -> list[str]:
     for name, answer in answers.items():
         setting, timing = answers._settings[name], timings[name]
         on_verdict = () if answer._finding.headline == headline else _on_verdict(answer, timing)
-        of_runs[setting.name_of_runs] = [*on_verdict, *_on_values(answer, setting, timing)]
+        of_runs[setting.name_of_runs] = [*on_verdict, *name_untyped_values(answer, setting, timing)]
         if timing.clock:
             price, *of_networks[name] = timing.clock.describe_network(timing.longest, setting.labels)
-            prices[name] = price
+            prices[name] = _without_varied(price, setting)
     unfinished = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
-    on_networks = [*_said_once(_split_prices(prices), answers._settings), *_said_once(of_networks, answers._settings)]
-    return [*unfinished, *warn_of_tuning(answers, timings), *_said_once(of_runs, {}), *on_networks]
+    on_networks = [*say_once(_split_prices(prices), answers._settings), *say_once(of_networks, answers._settings)]
+    return [*unfinished, *warn_of_tuning(answers, timings), *say_once(of_runs, {}), *on_networks]
+
+
+def _without_varied(price: str, setting: Setting) -> str:
+    """The table already names a varied size or number of workers."""
+    for name, clause in (("size", r"model size [^,]+, "), ("workers", r"\d+ workers?, ")):
+        if name in setting.labels:
+            price = re.sub(clause, "", price, count=1)
+    return price
 
 
 def _split_prices(prices: Mapping[str, str]) -> dict[str, list[str]]:
@@ -79,28 +87,12 @@ def _split_prices(prices: Mapping[str, str]) -> dict[str, list[str]]:
 def _on_verdict(answer: Guarantee, shown: Timing) -> Iterator[str]:
     is_plain = answer.history.settings["dtype"] == "float64" and not (answer.claim or answer._finding.has_crossed)
     if answer.verdict is not Verdict.PASSED or not is_plain:
-        yield answer._finding.sentence if answer._leading.ok or answer.claim else f"no bound: {answer.why}"
+        why = answer.why if answer.why.startswith("no bound") else f"no bound: {answer.why}"
+        yield answer._finding.sentence if answer._leading.ok or answer.claim else why
         yield from list_notes(answer)
     yield from warn_of_one_seed(answer)
     if not was_tuned(shown):
         yield from on_prediction(shown)
-
-
-def _on_values(answer: Guarantee, setting: Setting, timing: Timing) -> Iterator[str]:
-    """Name the values that the user has not typed for this setting, and that may decide its time."""
-    yield from answer._on_defaults
-    if setting.inherited:
-        yield f"the method takes {join_with_and(setting.inherited)} from the experiment"
-    for name, value in timing.tuned.hyper.items() if timing.tuned else ():
-        if name != "gamma":
-            yield f"tuning has also chosen the outer learning rate {name} = {value:g}"
-    hyper = answer.history.settings["hyper"]
-    for name, usual in setting.experiment._method.usual.items():
-        is_default = name not in setting.experiment.hyper and not answer._on_defaults
-        if is_default and not isinstance(usual, str) and hyper[name] != usual:
-            yield f"it runs with {name} = {hyper[name]:g}, where {usual:g} is usual"
-    if answer.history.settings["topology"]:
-        yield "the error is that of the workers' mean model"
 
 
 def _remarks(answers: Guarantees, timings: Timings) -> list[str]:
@@ -112,22 +104,7 @@ def _remarks(answers: Guarantees, timings: Timings) -> list[str]:
         sentences += [*on_claim(answer), *on_prediction(own), *list_notes(answer)]
         of_runs[answers._settings[name].name_of_runs] = sentences
     choices = dict.fromkeys(one._choices for one in answers.values() if one._choices)
-    return [describe_task([one.history for one in answers.values()]), *choices, *_said_once(of_runs, {})]
-
-
-def _said_once(sentences: Mapping[str, Sequence[str]], settings: Mapping[str, Setting]) -> list[str]:
-    """Give each sentence the names that it is about.  One that holds on all networks names only the runs."""
-    lines = []
-    for sentence in dict.fromkeys(one for own in sentences.values() for one in own):
-        names = [name for name, own in sentences.items() if sentence in own]
-        if len(names) == len(sentences):
-            lines.append(f"{sentence[0].upper()}{sentence[1:].removesuffix('.')}.")
-            continue
-        runs = dict.fromkeys(one.name_of_runs for name, one in settings.items() if name in names)
-        if names == [name for name, one in settings.items() if one.name_of_runs in runs]:
-            names = list(runs)
-        lines.append(f"{join_with_and(map(short_name, names))}: {sentence.removesuffix('.')}.")
-    return lines
+    return [describe_task([one.history for one in answers.values()]), *choices, *say_once(of_runs, {})]
 
 
 def describe_settings(answers: Guarantees) -> str:

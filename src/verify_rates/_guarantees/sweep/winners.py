@@ -49,6 +49,10 @@ def was_tuned(timing: Timing) -> bool:
     return bool(timing.tuned and (timing.tuned.hyper or timing.tuned.least_steps))
 
 
+def has_only_given_rates(timings: Timings) -> bool:
+    return all(one.answer._tuning and one.answer._tuning.has_given_rate for one in timings.values())
+
+
 def _as_rival(setting: Setting, timing: Timing) -> Rival:
     tuned, shared = timing.tuned, dict(setting.place)
     assert tuned is not None
@@ -77,7 +81,9 @@ def describe_winners(answers: Guarantees, timings: Timings) -> list[str]:
         else:
             races[place] = [_as_rival(answers._settings[name], timings[name]) for name in names]
     places = _in_order(answers, groups)
-    sentences = list(_on_runs(races, places, has_seconds=all(timing.clock for timing in timings.values())))
+    opening = "At the given learning rates" if has_only_given_rates(timings) else "In tuned runs"
+    has_seconds = all(timing.clock for timing in timings.values())
+    sentences = [f"{opening}, {outcome}." for outcome in _on_runs(races, places, has_seconds=has_seconds)]
     for reason, where in _places_by_value(unranked).items():
         sentences.append(f"No winner is named{_where(where, places, everywhere='')}, since {reason}.")
     if answers.verdict is not Verdict.CONTRADICTED:
@@ -101,7 +107,7 @@ def _on_runs(races: Races, places: Sequence[Place], *, has_seconds: bool) -> Ite
     for outcome, where in _places_by_value(outcomes).items():
         leads = [_lead(races[place]) for place in where]
         lead = f", by a factor of {format_range(leads, format_ratio)}" if all(map(math.isfinite, leads)) else ""
-        yield f"In tuned runs, {outcome}{_where(where, places)}{lead}."
+        yield f"{outcome}{_where(where, places)}{lead}"
 
 
 def _outcome(rivals: Sequence[Rival], *, has_seconds: bool) -> str:
@@ -193,7 +199,7 @@ def warn_of_tuning(answers: Guarantees, timings: Timings) -> list[str]:
             continue
         if tuning.runs.shortfall:
             warnings.append(f"Warning: {subject} has no tuned time: {tuning.runs.shortfall}.")
-        elif tuning.has_given_rate:
+        elif tuning.has_given_rate and not has_only_given_rates(timings):
             warnings.append(f"Warning: {subject} keeps its given learning rate, also among the tuned runs.")
         warnings += [f"{doubt}." for doubt in tuning.runs.doubts]
     return list(dict.fromkeys(warnings))

@@ -18,20 +18,22 @@ from verify_rates._experiment.record import LEARNING_RATES
 from verify_rates._experiment.times import describe_goal
 from verify_rates._guarantees.grid import AMOUNTS, Setting, format_amount, short_name
 from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.sweep.caption import read_axis
 from verify_rates._guarantees.sweep.rows import learning_rate_of
-from verify_rates._guarantees.sweep.winners import timings_of, was_tuned
+from verify_rates._guarantees.sweep.winners import has_only_given_rates, timings_of, was_tuned
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._plots import canvas, figures, shared_axes
 from verify_rates._plots.history import SIZE, X_LABELS, check_format, guarantees_figure
 from verify_rates._pricing.number_formats import format_range
 from verify_rates._support.plain_data import no_formula
-from verify_rates.errors import UsageError, found
+from verify_rates.errors import UsageError
 
 AXES = {"delta": r"compression ratio $\delta$", "tau": r"delay $\tau$", "H": "local steps $H$", "lr": "learning rate"}
 # The style and the marker of each kind of time.
 LINES = {"tuned": ("-", "o"), "simulated": ("-", "o"), "proved": ("--", "^"), "claimed": (":", "s")}
 UNTUNED = ("-.", "x")  # of a setting that the tuner cannot take, beside tuned ones
+RUNS = ("tuned", "simulated")
 MOST_TICKS = 7
 TICK_WIDTH = 0.6  # inches, of a label with a unit
 
@@ -39,7 +41,7 @@ TICK_WIDTH = 0.6  # inches, of a label with a unit
 def choose_axis(x: str | None, settings: Collection[Setting]) -> str:
     """Return the axis of the figure, and refuse one with more curves than colours."""
     first = next(iter(settings))
-    x = found(x or ("steps" if first.experiment.network is None else "seconds"), [*X_LABELS, *first.labels], "axis")
+    x = read_axis(x, first)
     curves = len({_name_of_curve(setting, "" if x in X_LABELS else x) for setting in settings})
     if curves > len(shared_axes.PALETTE):
         advice = f"draw the times, as by x='{list(first.labels)[-1]}'" if x in X_LABELS else "vary fewer values"
@@ -62,7 +64,8 @@ def settings_figure(answers: Guarantees, path: str | Path | None = None, *, x: s
     x = choose_axis(x, answers._settings.values())
     if x in X_LABELS:
         caption = answers.caption(x) if len(answers) > 1 else ""
-        return guarantees_figure(list(answers._shown.values()), None, path, x, [None] * len(answers), caption)
+        methods = [one.typed("method") for one in answers._settings.values() if "method" in one.labels]
+        return guarantees_figure(list(answers._shown.values()), None, path, x, [None] * len(answers), caption, methods)
     timings = timings_of(answers)
     with nullcontext() if "ax" in canvas.style() else figures.context(canvas.settings("neurips")):
         figure, axes = canvas.new_axes(*SIZE)
@@ -90,7 +93,7 @@ def _draw_times(axes: Axes, answers: Guarantees, timings: dict[str, Timing], x: 
     curves: dict[str, list[str]] = {}
     for name in sorted(answers, key=places.__getitem__):
         # Times of different errors never share a curve.
-        parts = [_name_of_curve(answers._settings[name], x), goals[name].lower() if others else ""]
+        parts = [_name_of_curve(answers._settings[name], x), goals[name].lower() if others and x != "target" else ""]
         label = ", ".join(filter(None, parts)) or no_formula(shared_axes.method_title(answers[name].history))
         curves.setdefault(label, []).append(name)
 
@@ -102,13 +105,16 @@ def _draw_times(axes: Axes, answers: Guarantees, timings: dict[str, Timing], x: 
         entry = label if is_tuned else label + _name_rates(answers, names)
         for kind, (style, marker) in lines.items():
             values = np.array([times[name].get(kind) for name in names], float)
-            has_gaps |= style == "-" and not np.isfinite(values).all()
+            has_gaps |= kind in RUNS and not np.isfinite(values[[kind in times[name] for name in names]]).all()
             look: dict = {"ls": style, "marker": marker, "ms": 4, "color": colour, "label": entry}
             axes.plot([places[name] for name in names], values, **look)
             entry = shared_axes.HIDDEN
     if any(np.isfinite(line.get_ydata()).any() for line in axes.lines):
         axes.set_yscale("log")
-    _draw_legend(axes, lines, has_gaps=has_gaps)
+    else:
+        axes.set_yticks([])
+    titles = {"tuned": "runs" if has_only_given_rates(timings) else "tuned runs", "simulated": "untuned runs"}
+    _draw_legend(axes, {titles.get(kind, kind) if is_tuned else kind: lines[kind] for kind in lines}, has_gaps=has_gaps)
 
     axes.set_ylabel(X_LABELS["seconds"] if unit == "seconds" else "steps")
     failure = "\nThe check is contradicted." if answers.verdict is Verdict.CONTRADICTED else ""
@@ -134,9 +140,8 @@ def _name_rates(answers: Guarantees, names: list[str]) -> str:
 
 
 def _draw_legend(axes: Axes, lines: dict[str, tuple[str, str]], *, has_gaps: bool) -> None:
-    titles = {"tuned": "tuned runs", "simulated": "untuned runs"} if "tuned" in lines else {}
     kinds = [
-        Line2D([], [], color=figures.GREY, ls=style, marker=marker, ms=4, label=titles.get(kind, kind))
+        Line2D([], [], color=figures.GREY, ls=style, marker=marker, ms=4, label=kind)
         for kind, (style, marker) in lines.items()
     ]
     curves, _ = axes.get_legend_handles_labels()
@@ -161,6 +166,7 @@ def _place_settings(axes: Axes, settings: dict[str, Setting], x: str) -> dict[st
         axes.set_xscale("log" if min(places.values()) > 0 else "linear")
     else:
         order = list(dict.fromkeys(texts.values()))
+        axes.set_xlim(-0.5, len(order) - 0.5)
         places = {name: order.index(text) for name, text in texts.items()}
     ticks = sorted({(places[name], text) for name, text in texts.items()})
     room = max(3, int(axes.bbox.width / axes.figure.dpi / TICK_WIDTH))

@@ -235,6 +235,8 @@ def _convexity(setting: Setting, problem: Oracle) -> float:
 def _require_workers(setting: Setting, problem: Oracle, topology: Topology | None) -> None:
     if setting.one_matrix and topology is not None and len(topology.members) > 1:
         raise NotApplicable(f"the claim is about one mixing matrix, and {topology.name} changes")
+    if has_weights(problem) and setting.weights:
+        raise NotApplicable("only the search of `check` tests a claim about weighted workers")
     if has_weights(problem):
         raise NotApplicable("the claim is about workers of equal weight")
     if setting.n not in ("any", problem.n):
