@@ -299,7 +299,11 @@ def _gradients(
                 break
             h /= _SHORTER_BY
             finding = _wrong_slope(problem, x, v, h, rtol, unit)
-        if finding and not abs(finding.measured - finding.declared) <= _rounding_of_gradients(problem, x):
+        if finding is None:
+            continue
+        # Without L, the coarse tolerance covers the rounding, and gradients may be too costly to spend on it.
+        rounding = 0.0 if _is_bare(problem) else _rounding_of_gradients(problem, x)
+        if not abs(finding.measured - finding.declared) <= rounding:
             yield finding
 
 

@@ -11,7 +11,6 @@ import sys
 import types
 from dataclasses import replace
 from enum import Enum
-from typing import Self, SupportsIndex
 
 import cloudpickle
 
@@ -28,32 +27,11 @@ with later():
 Recipe = tuple[object, ...]  # as ``__reduce__`` returns it
 
 
-class Packed:
-    """Base of a result that holds functions or exact matrices, which ``pickle`` alone refuses."""
-
-    def __reduce_ex__(self, protocol: SupportsIndex) -> str | Recipe:
-        try:
-            return pickle.loads, (packed(self),)
-        except pickle.PicklingError:  # many results can do without the user's code, and leave it out themselves
-            return super().__reduce_ex__(protocol)
-
-    def __copy__(self) -> Self:
-        other = object.__new__(type(self))
-        vars(other).update(vars(self))
-        return other
-
-    def __deepcopy__(self, memo: object) -> Self:
-        buffer = io.BytesIO()
-        packer = _SharingPacker(buffer)
-        packer.dump(self)
-        return _SharingReader(buffer.getvalue(), packer.shared).load()
-
-
 class Packer(cloudpickle.Pickler):
     """A built-in method travels by its name, and a user's function with its code."""
 
     def reducer_override(self, thing: object) -> Recipe | types.NotImplementedType:
-        if isinstance(thing, Packed):  # inside another result, so that both share their objects
+        if isinstance(thing, views._Packed):  # inside another result, so that both share their objects
             return object.__new__, (type(thing),), vars(thing)
         if type(thing).__module__.startswith("flint."):
             return _recipe_of_exact(thing)
@@ -80,6 +58,13 @@ def packed(thing: object, max_bytes: float = math.inf) -> bytes:
     except Exception as error:  # any object may refuse in its own way
         raise pickle.PicklingError(f"this {type(thing).__name__} cannot be pickled: {error}") from error
     return buffer.content.getvalue()
+
+
+def deep_copy(thing: object) -> object:
+    buffer = io.BytesIO()
+    packer = _SharingPacker(buffer)
+    packer.dump(thing)
+    return _SharingReader(buffer.getvalue(), packer.shared).load()
 
 
 class _LimitedBuffer:
@@ -135,7 +120,7 @@ class _SharingPacker(_ResultPacker):
         self.shared: list[object] = []
 
     def persistent_id(self, thing: object) -> int | None:
-        is_code = callable(thing) and not isinstance(thing, Packed)
+        is_code = callable(thing) and not isinstance(thing, views._Packed)
         if not (is_code or hasattr(type(thing), "grads") or isinstance(thing, views._Experiment)):
             return None
         self.shared.append(thing)

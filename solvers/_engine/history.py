@@ -18,7 +18,8 @@ import numpy as np
 from verify_rates._support import views
 from verify_rates._support.plain_data import Plain
 from verify_rates.errors import found
-from verify_rates.solvers._caching.copies import Packed, Recipe, packed
+from verify_rates.solvers._caching.copies import Recipe, packed
+from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._method_snapshot import Kept
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import Method

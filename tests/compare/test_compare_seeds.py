@@ -70,7 +70,7 @@ def test_a_long_lead_with_a_wide_interval_is_undecided():
 @pytest.mark.slow
 @pytest.mark.parametrize("schedule", ["constant", "linear"])
 def test_more_seeds_replace_the_time_and_its_trace_unless_the_user_has_fixed_them(schedule, monkeypatch):
-    monkeypatch.setattr(tie_breaks, "WIDE", 1)
+    monkeypatch.setattr("verify_rates._tuning.ranking.WIDE", 1)
     question = QUESTION | {"accumulate": 1, "schedule": schedule, "target": 0.05}
     (fixed,) = vr.compare("gd", **question, seeds=8).studies
     result = vr.compare("gd", **question)
@@ -87,7 +87,7 @@ def test_a_time_that_more_seeds_do_not_reach_gets_a_warning(monkeypatch):
     def anew(measured, choice, gamma, steps, length):
         return Tuned(gamma, None, length, Ending.CUT)
 
-    monkeypatch.setattr(tie_breaks, "WIDE", 1)
+    monkeypatch.setattr("verify_rates._tuning.ranking.WIDE", 1)
     monkeypatch.setattr(Tuner, "measure_again", anew)
     (result,) = vr.compare("gd", **QUESTION, accumulate=1, target=0.05).studies
     assert result.points[0].tuned_seeds == 8

@@ -96,7 +96,7 @@ def counted(name):
         kinds = {
             "calls": file.startswith(vr.__path__[0]),
             "steps": file == __file__ and function.endswith("_step"),
-            "gradients": function == "grads",
+            "gradients": function in ("grads", "_sampled_for_seeds"),
             "compilations": function == "_compile_core",
         }
         counts.update({kind: entry.callcount for kind, applies in kinds.items() if applies})

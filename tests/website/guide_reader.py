@@ -36,6 +36,9 @@ def variables_for(program):
     variables = {"vr": vr, "path": "figure.pdf", "rank": 0}
     if program.startswith("vr.guarantee(e)"):
         variables["e"] = vr.Experiment("gd", "quadratic", {"gamma": 0.1}, steps=20, measure="distance")
+    if program.startswith("figure = vr.guarantee(e"):
+        variables["e"] = vr.Experiment("gd", "quadratic", {"gamma": 0.1}, steps=20)
+        variables |= {"np": np, "losses": [1.0, 0.5]}
     if "torch" in program:
         variables |= _of_training()
     if "transformers" in program or "language_model" in program:

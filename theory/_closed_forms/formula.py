@@ -25,7 +25,7 @@ import numpy as np
 import sympy as sp
 
 from verify_rates.errors import Unsupported, UsageError, real
-from verify_rates.solvers._caching.copies import Packed
+from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.theory._closed_forms.field import OutOfTime, Point, Quotient, near, time_limit
 from verify_rates.theory._closed_forms.formula_text import Notation, as_text, blocks_of
 from verify_rates.theory._closed_forms.instances import Mode, modes_of

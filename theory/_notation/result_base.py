@@ -14,7 +14,7 @@ from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain
 from verify_rates._support.screen import wrapped
-from verify_rates.solvers._caching.copies import Packed
+from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._sums import as_text
 from verify_rates.theory._notation.units import with_prefix
 

@@ -121,6 +121,7 @@ class TimeLine(Brief):
 
     @property
     def formula_reason(self) -> str:
+        """Why there is no formula; empty if there is one."""
         return self._formula[1]
 
     @property

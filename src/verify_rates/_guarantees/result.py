@@ -23,7 +23,7 @@ from verify_rates._support import views
 from verify_rates._support.plain_data import Plain, plain
 from verify_rates._tuning.pending import PendingTuning
 from verify_rates._tuning.tuned_runs import TunedRuns
-from verify_rates.solvers._caching.copies import Packed
+from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._notation.result_base import Told

@@ -106,6 +106,10 @@ def _assumptions(result: object, *arguments: object) -> _Table:
     return measure(result, *arguments)
 
 
+class _Packed:
+    """The base by which our pickler knows the results that call it."""
+
+
 class _Experiment:
     """The base of ``vr.Experiment``, by which the layers below it know one."""
 

@@ -16,7 +16,7 @@ from verify_rates._support.plain_data import plain
 from verify_rates._support.screen import in_columns
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, real
-from verify_rates.solvers._caching.copies import Packed
+from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.theory._closed_forms.formula import Standing
 from verify_rates.theory._lyapunov.find_theorem.fixed_integers import varied_integer
 from verify_rates.theory._lyapunov.find_theorem.search import CHECKED, Data, Finding

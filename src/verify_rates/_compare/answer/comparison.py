@@ -56,7 +56,7 @@ from verify_rates._tuning.ranking import tied
 from verify_rates.checks._processes import optional, tell
 from verify_rates.checks.reports.report import save_text
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._caching.copies import Packed
+from verify_rates.solvers._caching.packed_result import Packed
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
