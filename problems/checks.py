@@ -126,7 +126,8 @@ def check_constants(
     rng = rng or np.random.default_rng(0)
     _shapes(problem)
     where = list(_points(problem, rng, points))
-    found = [f for f in _orderings(problem.constants, _rtol_of(problem)) if f]
+    rtol = _rtol_of(problem) if any(_orderings(problem.constants, RTOL)) else RTOL  # the format costs gradients
+    found = [f for f in _orderings(problem.constants, rtol) if f]
     checks = [_gradients, _curvature, _on_balls, _minimum, _slope, _spread, _noise]
     if _is_bare(problem):
         checks = [_gradients, _gradients_further_out, _minimum]
@@ -246,7 +247,8 @@ def _shapes(problem: Oracle) -> None:
         f"stochastic grads of {problem.name}",
         *(problem.grads(x, [np.random.default_rng(1)] * problem.n) for _ in range(2)),
     )
-    if np.abs(problem.grads(np.tile(x, (problem.n, 1))) - g).max() > _rtol_of(problem) * (1 + np.abs(g).max()):
+    difference = np.abs(problem.grads(np.tile(x, (problem.n, 1))) - g).max()
+    if difference > 0 and difference > _rtol_of(problem) * (1 + np.abs(g).max()):
         raise UsageError(f"grads of {problem.name} differ between a shared point and the same point at every worker.")
 
 
