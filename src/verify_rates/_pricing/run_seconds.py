@@ -292,20 +292,20 @@ def seconds_of(history: History, network: object) -> np.ndarray:
 
 def network_in_words(runs: Sequence[tuple[History, object]]) -> str:
     """Return a caption's sentence on what these runs' networks share; nothing if they have none."""
-    first, *others = (charged_in_words(history, network).strip(" ()").split(", ") for history, network in runs)
+    first, *others = (_name_charges(history, network) for history, network in runs)
     charged = [part for part in first if all(part in other for other in others)]
     parts = ", ".join(filter(None, [link_in_words([network for _, network in runs]), *charged]))
     return f"Simulated network: {parts}." if parts else ""
 
 
-def charged_in_words(history: History, network: object) -> str:
-    """Name the size and the collective, for the label of an axis.  A given time line has named its own."""
+def _name_charges(history: History, network: object) -> list[str]:
+    """Name the size and the collective.  A given time line has named its own."""
     if not isinstance(network, Mapping) or history.setup is None:
-        return ""
+        return []
     size = units.size_bytes(network.get("size", units.FLOAT_BYTES * history.setup.problem.d))
     usual = "ring" if any(np.ndim(network.get(name, 0)) for name in ("latency", "bandwidth")) else "ideal server"
     way = network.get("collective") or ("gossip" if history.setup.topology else usual)
-    return f" ({units.with_prefix(size, 'B')} model, {way.partition('(')[0]})"
+    return [f"{units.with_prefix(size, 'B')} model", way.partition("(")[0]]
 
 
 def _arguments(setup: Setup, network: Mapping[str, Any]) -> dict[str, Any]:

@@ -39,7 +39,7 @@ LUCKY_SEEDS = "Warning: some tuned runs miss the target with more seeds, so thei
 def tune_experiment(question: TuningQuestion) -> TunedRuns:
     """Return the tuned runs.  If the tuner cannot take the experiment, they say why."""
     try:
-        return _kept(question, "tuning", lambda: _tune(question))
+        return _through_cache(question, "tuning", lambda: _tune(question))
     except (Unsupported, UsageError) as why:
         return TunedRuns(shortfall=str(why).rstrip("."))
 
@@ -60,11 +60,11 @@ def with_more_seeds(question: TuningQuestion, known: TunedRuns, factor: int) -> 
             return replace(known, doubts=[*known.doubts, LUCKY_SEEDS])
         return replace(_as_data(entrant, tuner, choice, tuned), doubts=known.doubts)
 
-    return _kept(question, [asdict(known), factor], measure)
+    return _through_cache(question, [asdict(known), factor], measure)
 
 
 @one_thread()
-def _kept(question: TuningQuestion, what: object, compute: Callable[[], TunedRuns]) -> TunedRuns:
+def _through_cache(question: TuningQuestion, what: object, compute: Callable[[], TunedRuns]) -> TunedRuns:
     asked = question.asked
     key = [what, repr(asked.hyper), repr(asked.seeds), asked.seed, str(asked.engine), asked.target]
     store = store_of_setup("tunings", question.setup.as_it_ran())

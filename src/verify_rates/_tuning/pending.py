@@ -33,23 +33,24 @@ class Tunings:
     pool: Pool
 
     @cached_property
-    def found(self) -> dict[str, TunedRuns]:
+    def results(self) -> dict[str, TunedRuns]:
         """All are made together, since the seeds that one needs depend on its rivals."""
         names = list(self.questions)
         with shown("guarantee"):
-            found = {names[index]: runs for index, runs in self.pool.map(_tune, list(self.questions.values()))}
+            results = {names[index]: runs for index, runs in self.pool.map(_tune, list(self.questions.values()))}
             for factor in SEED_FACTORS:
                 done = {name for name in names if self.questions[name].asked.seeds is not None}
-                while uncertain := set(self._most_uncertain(found, done)):
+                while uncertain := set(self._most_uncertain(results, done)):
                     doing("more seeds, since a first place is open")
-                    found |= {name: with_more_seeds(self.questions[name], found[name], factor) for name in uncertain}
+                    for name in uncertain:
+                        results[name] = with_more_seeds(self.questions[name], results[name], factor)
                     done |= uncertain
-        return found
+        return results
 
-    def _most_uncertain(self, found: Mapping[str, TunedRuns], done: set[str]) -> Iterator[str]:
+    def _most_uncertain(self, results: Mapping[str, TunedRuns], done: set[str]) -> Iterator[str]:
         for race in self.races:
             names = list(race)
-            times = [found[name].on(clock_of_runs(race[name])) for name in names]
+            times = [results[name].on(clock_of_runs(race[name])) for name in names]
             index = most_uncertain(times, done=[names.index(name) for name in names if name in done])
             if index is not None:
                 yield names[index]
@@ -67,7 +68,7 @@ class PendingTuning(NamedTuple):
 
     @property
     def runs(self) -> TunedRuns:
-        return self.among.found[self.name]
+        return self.among.results[self.name]
 
     @property
     def has_given_rate(self) -> bool:
