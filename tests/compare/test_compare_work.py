@@ -16,7 +16,7 @@ from verify_rates._support.garbage import collected_rarely
 from verify_rates._tuning.runs import runner
 from verify_rates._work.time_left import Estimate, Log, followed
 from verify_rates.errors import Unsupported
-from verify_rates.problems._data.datasets import _digits
+from verify_rates.problems._data.datasets import _of_scikit_learn
 from verify_rates.solvers.method import Method
 
 SMALL = {"problem": "quadratic(d=2, mu=0.5)", "latency": "10ms", "accumulate": 1}
@@ -161,8 +161,10 @@ def test_the_collection_of_garbage_is_left_as_it_was():
 
 
 @pytest.mark.slow
-def test_the_digits_are_those_of_scikit_learn():
-    from sklearn.datasets import load_digits
+@pytest.mark.parametrize("file", [("digits", ".csv.gz", 0), ("breast_cancer", ".csv", 1)])
+def test_the_data_are_those_of_scikit_learn(file):
+    from sklearn import datasets
 
-    for ours, theirs in zip(_digits(), load_digits(return_X_y=True), strict=True):
+    loaded = getattr(datasets, f"load_{file[0]}")(return_X_y=True)
+    for ours, theirs in zip(_of_scikit_learn(*file), loaded, strict=True):
         np.testing.assert_array_equal(ours, theirs, strict=True)

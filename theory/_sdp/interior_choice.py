@@ -16,8 +16,8 @@ from typing import NamedTuple
 import numpy as np
 import scipy.sparse as sp
 from flint import fmpq, fmpq_mat
-from scipy.optimize import linprog
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._sdp.arrows import shortened
 from verify_rates.theory._sdp.backends import DEFAULT_SOLVER
 from verify_rates.theory._sdp.cone_program import ConeProgram
@@ -26,6 +26,9 @@ from verify_rates.theory._sdp.precise import high_precision
 from verify_rates.theory._sdp.precise.in_doubles import in_doubles
 from verify_rates.theory._sdp.search import Search
 from verify_rates.theory._sdp.status import ClarabelStatus, SolveStatus
+
+with later():
+    from scipy.optimize import linprog
 
 MARGINS = (1e-9, 1e-7, 1e-5)  # that a solver in doubles keeps from the border of the cones, tried in turn
 

@@ -14,10 +14,13 @@ from fractions import Fraction
 
 import numpy as np
 import sympy as sp
-from scipy.optimize import nnls
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported
 from verify_rates.theory._lyapunov.state_theorem.monomials import Monomial, factor
+
+with later():
+    from scipy.optimize import nnls
 
 ONE = Monomial()
 RESIDUAL = 1e-9  # exponents are small fractions, so a true residual is far larger

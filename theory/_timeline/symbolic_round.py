@@ -18,15 +18,18 @@ from fractions import Fraction
 from functools import cached_property
 from typing import NamedTuple, TypeVar
 
-import networkx as nx
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._timeline.formulas import MOST_CYCLES
 from verify_rates.theory._timeline.question import Costs, Question
 from verify_rates.theory._timeline.tasks.cycles import cycle_ratio
 from verify_rates.theory._timeline.tasks.periods import period_steps
 from verify_rates.theory._timeline.tasks.rounds import Task, periodic_tasks
+
+with later():
+    import networkx as nx
 
 BASE = {"H": 6, "tau": 3}  # the round is read here, and one further in each letter
 LEAST = {"H": 1, "tau": 0}

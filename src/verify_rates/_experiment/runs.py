@@ -29,18 +29,17 @@ _simulate = reads(_runs.simulate, on_a_problem)
 
 
 def run(experiment: Experiment, **options: object) -> History:
-    """Make the runs.  ``options`` are arguments of ``simulate`` that change no number, such as ``jobs``."""
+    """Make the runs.  ``options`` are arguments of ``simulate`` that change no state, as ``jobs`` or ``every``."""
     if experiment.steps is None:
         raise UsageError("this experiment has no number of steps; give steps, or let vr.guarantee choose them.")
+    asked = {name: as_run(getattr(experiment, name)) for name in OF_THE_ENGINE} | {"measures": experiment.measure}
     history = _simulate(
         experiment.method,
         experiment._problem_as_run,
         dict(experiment._given_hyper),
         steps=experiment.steps,
         seeds=1 if experiment.seeds is None else experiment.seeds,
-        measures=experiment.measure,
-        **{name: as_run(getattr(experiment, name)) for name in OF_THE_ENGINE},
-        **options,
+        **asked | options,
     )
     setup = replace(history.setup, batches=experiment._batches, experiment=_completed(experiment, history))
     return replace(history, setup=replace(setup, size=default_size(experiment._problem)))

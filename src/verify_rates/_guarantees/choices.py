@@ -39,11 +39,15 @@ REACHES, TOO_LONG = "within which the bound reaches the target", "since more wou
 
 
 class Chosen(NamedTuple):
-    """The complete experiment, the clauses that say what was chosen, and the bounds that chose it."""
+    """The complete experiment, the clauses that say what was chosen, and the bounds that chose it.
+
+    ``bounded`` is a measure that the bound needs at every step, and that the experiment does not record.
+    """
 
     experiment: Experiment
     reasons: tuple[str, ...] = ()
     bounds: Bounds | None = None
+    bounded: str = ""
 
 
 class _Proposal(NamedTuple):
@@ -52,7 +56,7 @@ class _Proposal(NamedTuple):
     steps: float
     of_steps: str
     mean: Rate | None = None  # a bound whose mean needs its own records
-    every_step: bool = False  # a mean needs the error of every step
+    every_step: str = ""  # the measure that a mean needs at every step
 
 
 def require_choosable(experiment: Experiment) -> None:
@@ -95,11 +99,16 @@ def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: b
         reasons.append(
             f"{length['steps']:,} steps, {TOO_LONG if length['steps'] < proposal.steps else proposal.of_steps}"
         )
-        # So that the mean needs no second run.  That of another measure needs one anyway.
+        # So that the mean needs no second run.
         if proposal.mean and experiment.every is None and proposal.mean.statement["measure"] in trial.values:
             length["every"] = record_spacing(proposal.mean, length["steps"], count)
     complete = replace(experiment, hyper={**proposal.hyper, **experiment.hyper}, seeds=seeds, **length)
-    return Chosen(complete._with_choices(experiment._chosen | {*proposal.hyper, *length}), tuple(reasons), bounds)
+    chosen, bounded = experiment._chosen | {*proposal.hyper, *length}, ""
+    has_usual_records = all(option is None for option in (experiment.measure, experiment.every, experiment.until))
+    if has_usual_records and proposal.every_step not in ("", *trial.values):
+        complete, bounded = replace(complete, measure=next(iter(trial.values))), proposal.every_step
+        chosen |= {"measure"}
+    return Chosen(complete._with_choices(chosen), tuple(reasons), bounds, bounded)
 
 
 def has_loose_gap(trial: History) -> bool:
@@ -116,9 +125,8 @@ def _by_bound(trial: History, bounds: Bounds) -> _Proposal | None:
         return None
     steps = max(steps, LEAST_ROUNDS * proved.steps_per_round)
     mean = proved if is_mean(proved) else bounds.averaged
-    return _Proposal(
-        bounds.hyper, "whose bound is the fastest of those tried", steps, REACHES, mean, needs_every_step(proved)
-    )
+    every_step = proved.statement["measure"] if needs_every_step(proved) else ""
+    return _Proposal(bounds.hyper, "whose bound is the fastest of those tried", steps, REACHES, mean, every_step)
 
 
 def _reopened_for(claim: Claim, experiment: Experiment) -> Experiment:
@@ -146,9 +154,8 @@ def _by_claim(experiment: Experiment, trial: History, claim: Claim) -> _Proposal
             break
         if needed < math.inf:
             reason = f"at which {name_bound(claim)} is the fastest"
-            best = _Proposal(
-                hyper, reason, needed, "within which it reaches the target", every_step=claim.take == "mean"
-            )
+            every_step = measure if claim.take == "mean" else ""
+            best = _Proposal(hyper, reason, needed, "within which it reaches the target", every_step=every_step)
     return best
 
 

@@ -16,7 +16,7 @@ from typing import overload
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import clock_of_runs, experiment_of, first_step, report_progress, run, setup_of
-from verify_rates._guarantees.choices import USUAL_STEPS, choose_settings, require_choosable
+from verify_rates._guarantees.choices import USUAL_STEPS, Chosen, choose_settings, require_choosable
 from verify_rates._guarantees.claim_bounds import read_claim, require_comparable
 from verify_rates._guarantees.claims.beyond_runs import judge_beyond_runs
 from verify_rates._guarantees.curves import find_guarantee, in_one_quantity
@@ -26,6 +26,7 @@ from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.run_budget import affordable_steps
 from verify_rates._guarantees.tuned_bound import Bounds
 from verify_rates._pricing.run_seconds import with_defaults
+from verify_rates._support.garbage import collected_rarely
 from verify_rates._support.progress import best, doing, shown
 from verify_rates._tuning.pending import PendingTuning, Tunings
 from verify_rates._tuning.tuned_runs import TuningQuestion
@@ -165,6 +166,7 @@ class Job:
         )
         return replace(answer, _given=history, _may_run_covered=self.may_run_covered, _last_only=self.last_only)
 
+    @collected_rarely()
     def check_settings(self, settings: Sequence[Setting]) -> Guarantees:
         """Check each setting.  An interrupt loses none that is finished."""
         experiments = [setting.experiment for setting in settings]
@@ -218,14 +220,22 @@ class Job:
         if self.claim:
             require_comparable(self.claim, setup_of(trial))
 
+    def _run_and_check(self, chosen: Chosen) -> Guarantee:
+        """Runs that record what the bound needs do not have to be repeated."""
+        make_runs = partial(run, chosen.experiment, jobs=self.jobs, progress=report_progress)
+        if chosen.bounded:
+            answer = self.check_runs(make_runs(measures=chosen.bounded, every=1), chosen.bounds)
+            if answer.measure:  # otherwise it has refused the bound, and shows the usual records
+                return replace(answer, _lacks_asked_records=True)
+        return self.check_runs(make_runs(), chosen.bounds)
+
     @keeping_runs()
     def _check(self, asked: Experiment, name: str) -> Guarantee:
         chosen = choose_settings(asked, self.claim, last_only=self.last_only)
         best("")  # the last bound that the search tried need not be the one that it chose
-        history = run(chosen.experiment, jobs=self.jobs, progress=report_progress)
-        answer = self.check_runs(history, chosen.bounds)
+        answer = self._run_and_check(chosen)
         choices = f"Chosen for {name or 'you'}: {'; '.join(chosen.reasons)}." if chosen.reasons else ""
-        on_defaults = tuple(remark_on_defaults(asked, setup_of(history)))
+        on_defaults = tuple(remark_on_defaults(asked, setup_of(answer.history)))
         return replace(
             answer,
             notes=(*answer.notes, *on_defaults),

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, NamedTuple, Unpack, cast
 import numpy as np
 
 from verify_rates._experiment.record import Experiment
-from verify_rates._experiment.runs import experiment_of
+from verify_rates._experiment.runs import experiment_of, run
 from verify_rates._experiment.times import Times, first_error, share_of
 from verify_rates._guarantees.claim_bounds import ProvedClaim
 from verify_rates._guarantees.grid import Setting, short_name
@@ -82,13 +82,14 @@ class Guarantee(Told):
     averaged: Guarantee | None = None
     _finding: Finding = NO_BOUND
     _like: Rate | None = None  # runs without a rate are averaged as this one of another setting
-    _given: History | None = None  # the runs with the records that were asked for
+    _given: History | None = None  # the runs that were checked, before any was repeated
     _choices: str = ""
     _on_defaults: tuple[str, ...] = ()  # the notes on defaults that switch the method's idea off
     _tuning: PendingTuning | None = None
     _last_only: bool = False
     _tested_claim: Claim | None = None  # None if a claim is only drawn, or refuted
     _memory: dict[object, object] = field(default_factory=dict, compare=False)  # of ``Timing``, for all networks
+    _lacks_asked_records: bool = False
 
     @property
     def verdict(self) -> Verdict:
@@ -109,6 +110,15 @@ class Guarantee(Told):
     def tuned(self) -> Experiment | None:
         """The experiment that repeats the tuned runs; None if nothing was tuned, or if they miss the target."""
         return self._tuning.experiment_like(self.experiment) if self._tuning else None
+
+    @property
+    def _as_asked(self) -> History:
+        """The runs with the records of the experiment.  If the bound needed others, they are made on first use."""
+        if not self._lacks_asked_records:
+            return self._given or self.history
+        if "asked runs" not in self._memory:
+            self._memory["asked runs"] = run(self.experiment)
+        return cast(History, self._memory["asked runs"])
 
     def _with_tuning(self, tuning: PendingTuning | None) -> Guarantee:
         return replace(self, _tuning=tuning, averaged=self.averaged and self.averaged._with_tuning(tuning))

@@ -47,6 +47,7 @@ from verify_rates.theory._timeline.warm_up import warm_up_of
 
 ROUNDING = 1e-9  # of a step's time; a shorter wait is none
 DELAYS_AS_TAU = "the seconds let every message take tau steps, whatever the delays are; shorter ones may cost more time"
+MODELLED = "Seconds are modelled: "
 AS_RUN = Choice({})  # nothing is left to tune
 # The run itself has the workers, their graph and their compressor.
 NETWORK_OPTIONS = ARGUMENTS - {"n", "compressor", "topology", "sampled"} | {"trace", "gaps", "relative_bandwidth"}
@@ -173,7 +174,7 @@ class RunClock:
     def seconds(self, steps: np.ndarray) -> np.ndarray:
         """Return when each of these numbers of steps is done."""
         if self._recording is None:
-            return self._on_constant_link(steps)
+            return self._on_constant_link(steps) if self._warm_up else steps * self._pace
         link = _link_of(self._given)
         longest_first = [self._on_trace.seconds(link, AS_RUN, count) for count in steps[::-1]]  # it serves the others
         return np.array(longest_first[::-1])
@@ -194,6 +195,10 @@ class RunClock:
             if self._speeds.bandwidths or self._setup.batches > 1 or not varies(self._given["compute"]):
                 raise
             return steps * self._simulated_pace(changed)  # stragglers, in rounds that do not repeat
+
+    @cached_property
+    def _pace(self) -> float:
+        return self._on_constant_link(np.ones(1))[0]
 
     def _simulated_pace(self, changed: Mapping[str, float]) -> float:
         return timeline(self._method, self._hyper, **{**self._given, **changed}).seconds_per_step
@@ -221,19 +226,23 @@ class RunClock:
             f"and waits of {latency} s for latency and {bandwidth} s for bandwidth."
         )
 
-    def describe_network(self, steps: float, varied: Collection[str] = ()) -> Iterator[str]:
-        """Yield sentences on all that the seconds of so many steps assume, but for a varied latency or bandwidth."""
+    def describe_network(self, steps: float) -> Iterator[str]:
+        """Yield sentences on all that the seconds of so many steps assume."""
+        yield f"{MODELLED}{', '.join(self.list_assumptions())}."
+        yield from self.remarks(steps)
+
+    def list_assumptions(self, varied: Collection[str] = ()) -> list[str]:
+        """Name what the seconds assume, but for the quantities that a sweep has ``varied``."""
         asked, problem = self._asked, self._setup.problem
         link, size = _link_of(asked), asked.get("size", units.FLOAT_BYTES * problem.d)
-        fixed = [name for name in ("latency", "bandwidth") if name not in varied]
-        parts = [
-            *(f"{name} {format_quantity(name, getattr(link, name))}" for name in fixed),
-            counted(problem.n, "worker"),
-            self._speeds.describe(
-                "batch" if getattr(problem, "stochastic", False) or self._setup.batches > 1 else "gradient"
-            ),
-            f"model size {units.with_prefix(units.size_bytes(size), 'B')}",
-        ]
+        has_batches = getattr(problem, "stochastic", False) or self._setup.batches > 1
+        quantities = {
+            **{name: f"{name} {format_quantity(name, getattr(link, name))}" for name in ("latency", "bandwidth")},
+            "workers": counted(problem.n, "worker"),
+            "speeds": self._speeds.describe("batch" if has_batches else "gradient"),
+            "size": f"model size {units.with_prefix(units.size_bytes(size), 'B')}",
+        }
+        parts = [text for name, text in quantities.items() if name not in varied]
         averages, *coding = describe_exchange(
             asked.get("collective"), asked.get("encode", 0), bool(self._setup.compressor)
         )
@@ -246,7 +255,10 @@ class RunClock:
             parts.append(f"a {asked['link']} link")
         if self._recording:
             parts.append(self._recording.in_words)
-        yield f"Seconds are modelled: {', '.join(parts)}."
+        return parts
+
+    def remarks(self, steps: float) -> Iterator[str]:
+        """Yield sentences on how the seconds of so many steps are averaged, and the warnings."""
         if self._warm_up:
             yield f"The time of a step is that after the warm-up of {counted(self._warm_up, 'step')}."
         if (self._speeds.random or self._is_simulated) and not self.is_asynchronous:

@@ -18,9 +18,12 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 import numpy as np
-from scipy.optimize import nnls
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.theory._lyapunov.prove_theorem.scalars import Exponents
+
+with later():
+    from scipy.optimize import nnls
 
 MAX_TERMS = 4
 BEAM_WIDTH = 60  # so many sums get one more term

@@ -22,8 +22,8 @@ from typing import Any
 
 import numpy as np
 from scipy.linalg import null_space
-from scipy.optimize import linprog
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.method import Method
@@ -55,6 +55,9 @@ from verify_rates.theory._worst_case.result import WorstCase
 from verify_rates.theory._worst_case.solution import solution_of
 from verify_rates.theory._worst_case.symbols import symbols_of
 from verify_rates.theory._worst_case.two_bounds import ends_of
+
+with later():
+    from scipy.optimize import linprog
 
 # A normalised V is at least this share of the controlled measure, so that it says something about the iterates.  The
 # shares are tried in turn until the ends agree.  They lie far above the solver's error of 1e-10.

@@ -78,7 +78,7 @@ def data_of_settings(answers: Guarantees) -> dict:
     runs, shown = {}, timings_of(answers)
     for name, answer in answers.items():
         timing = Timing(answer)
-        data = data_of_runs(answer._given or answer.history, timing.clock, Timing(answer._leading).longest)
+        data = data_of_runs(answer._as_asked, timing.clock, Timing(answer._leading).longest)
         data["warnings"] += [ROUGH] if timing.prediction and timing.prediction.has_rough_compressor else []
         bounds = {"chosen": answer._choices, "guarantee": _data_of_bound(answer)}
         runs[name] = {

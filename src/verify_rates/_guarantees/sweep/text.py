@@ -6,11 +6,10 @@ The short one has the verdict, the winners, the table, and each warning that cou
 from __future__ import annotations
 
 import html
-import re
 from collections.abc import Iterator, Mapping
 
 from verify_rates._guarantees.claim_bounds import name_bound
-from verify_rates._guarantees.grid import Setting, short_name
+from verify_rates._guarantees.grid import short_name
 from verify_rates._guarantees.report import (
     describe_task,
     list_notes,
@@ -25,6 +24,7 @@ from verify_rates._guarantees.sweep.tables import list_prices, make_tables
 from verify_rates._guarantees.sweep.winners import Timings, describe_winners, timings_of, warn_of_tuning, was_tuned
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict, name_runs
+from verify_rates._pricing.run_seconds import MODELLED
 from verify_rates._support.screen import in_columns, paragraphs
 
 
@@ -51,36 +51,26 @@ def _warnings(answers: Guarantees, timings: Timings) -> list[str]:
     headline = _headline(answers)
     of_runs: dict[str, list[str]] = {}
     of_networks: dict[str, list[str]] = {}
-    prices = {}
+    assumed = {}
     for name, answer in answers.items():
         setting, timing = answers._settings[name], timings[name]
         on_verdict = () if answer._finding.headline == headline else _on_verdict(answer, timing)
         of_runs[setting.name_of_runs] = [*on_verdict, *name_untyped_values(answer, setting, timing)]
         if timing.clock:
-            price, *of_networks[name] = timing.clock.describe_network(timing.longest, setting.labels)
-            prices[name] = _without_varied(price, setting)
+            of_networks[name] = list(timing.clock.remarks(timing.longest))
+            assumed[name] = timing.clock.list_assumptions(setting.labels)
     unfinished = [f"Interrupted before {', '.join(answers._unfinished)}."] if answers._unfinished else []
-    on_networks = [*say_once(_split_prices(prices), answers._settings), *say_once(of_networks, answers._settings)]
+    on_networks = [*say_once(_shared_first(assumed), answers._settings), *say_once(of_networks, answers._settings)]
     return [*unfinished, *warn_of_tuning(answers, timings), *say_once(of_runs, {}), *on_networks]
 
 
-def _without_varied(price: str, setting: Setting) -> str:
-    """The table already names a varied size or number of workers."""
-    for name, clause in (("size", r"model size [^,]+, "), ("workers", r"\d+ workers?, ")):
-        if name in setting.labels:
-            price = re.sub(clause, "", price, count=1)
-    return price
-
-
-def _split_prices(prices: Mapping[str, str]) -> dict[str, list[str]]:
-    """Split each sentence on a network into the clauses that all settings share, and its own ones."""
-    opening = "Seconds are modelled: "
-    clauses = {name: re.split(r", (?![^(]*\))", text.removeprefix(opening)[:-1]) for name, text in prices.items()}
+def _shared_first(clauses: Mapping[str, list[str]]) -> dict[str, list[str]]:
+    """Give each setting a sentence with the clauses that all of them share, and one with its own."""
     sentences = {}
     for name, own in clauses.items():
         shared = [clause for clause in own if all(clause in other for other in clauses.values())]
         rest = ", ".join(clause for clause in own if clause not in shared)
-        sentences[name] = [opening + ", ".join(shared), *filter(None, [rest])]
+        sentences[name] = [MODELLED + ", ".join(shared), *filter(None, [rest])]
     return sentences
 
 

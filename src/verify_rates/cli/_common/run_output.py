@@ -129,7 +129,7 @@ class Output:
         click.echo(in_shell("\n".join(report.opening(single)) if single else answers.details()))
         for answer in {answers._settings[name].name_of_runs: one for name, one in answers.items()}.values():
             click.echo(in_shell(f"\n{report.describe_theorems(answer)}"))
-            run_report.print_details(answer._given or answer.history)
+            run_report.print_details(answer._as_asked)
 
     def _add_covered_run(self, given: result.Guarantee) -> result.Guarantee | None:
         is_wanted = given._may_run_covered and given._leading._lacks_comparison
