@@ -26,6 +26,7 @@ from verify_rates.errors import UsageError
 
 BETTER = 0.97  # a choice is better if it needs less than this fraction of the seconds
 LONGER_ROUNDS = (4, 16)  # values of H that are tried before local steps are given up
+FEW_BATCHES = (2, 4)  # that are tried before the method's own settings are given up
 TOLERANCE = 1.25  # a lower estimate of the steps is wrong if it exceeds the true number by this factor
 
 Steps = Callable[[Choice, float], float]  # of a choice; it may say inf where they exceed the second argument
@@ -111,9 +112,11 @@ class SearchSpace:
         If the setting called ``local_steps`` ends at 1, longer rounds are tried too.  A second local step may gain
         nothing where more do, since from then on the steepest worker limits the step size.
         """
-        for subspace in self.subspaces:
-            subspace.descend(steps_of, known)
+        leaders = [subspace.descend(steps_of, known) for subspace in self.subspaces]
         best = self.descend(steps_of, known)
+        if leaders and best in self.subspaces[0] and leaders[1] not in self.subspaces[0]:
+            # Accumulation alone leads.  The method's own settings have had one batch so far, and may win with a few.
+            best = self.descend(steps_of, known, [best, *(leaders[1] | {BATCHES: count} for count in FEW_BATCHES)])
         if local_steps and best.get(local_steps) == 1 and known.get(best, math.inf) < math.inf:
             return self.descend(steps_of, known, [best, *(best | {local_steps: H} for H in LONGER_ROUNDS)])
         return best
