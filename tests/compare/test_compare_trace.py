@@ -55,7 +55,12 @@ def test_deco_hides_a_constant_link_and_names_its_choice():
     chosen = static.tuned_settings
     assert adaptive.tuned == pytest.approx(static.tuned, rel=0.1)
     assert static.tuned == pytest.approx(0.1 * static.tuned_steps, abs=0.1 * (chosen["tau"] + 1))  # no step waits
-    assert f"is tau = {chosen['tau']:g} and delta = {chosen['delta']:.3g}." in in_a_line(result)
+    assert f"is tau = {chosen['tau']:g} and delta = {chosen['delta']:.3g}, by its rule as we recall" in in_a_line(
+        result
+    )
+    again = static.experiment
+    assert again.hyper["tau"] == chosen["tau"]
+    assert vr.simulate(again).time_to()["simulated_steps"] == static.tuned_steps
     assert "constant links" in in_a_line(result) and "starts in the trace" not in result.details()
 
 

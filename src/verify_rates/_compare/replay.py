@@ -10,7 +10,7 @@ from verify_rates._compare.answer.result import Pending, Point, Study
 from verify_rates._experiment.record import FULL_PASS, Experiment
 from verify_rates._pricing.axes import Axis, Link
 from verify_rates._pricing.run_seconds import with_defaults
-from verify_rates._pricing.settings import DELTA, hyper_parameters
+from verify_rates._pricing.settings import BATCHES, DELTA, hyper_parameters
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.runner import FRESH_SEED_OFFSET
@@ -38,7 +38,7 @@ def _make_experiment(entrant: Entrant, link: Link, point: Point) -> Experiment:
     entry, task, plan = entrant.entry, entrant.task, entrant.plan
     if reason := _why_no_experiment(entrant, point):
         raise Unsupported(f"an experiment that repeats {entry.label}: {reason}")
-    settings = entrant.complete(point.tuned_settings)
+    settings = entrant.complete({**point.tuned_settings, BATCHES: point.tuned_batches})  # DeCo's rule reads the batch
     network = _network_at(link, entrant)
     if settings.get(DELTA) == 1:  # whole vectors were not compressed
         network["encode"] = without_time(network["encode"])
@@ -85,8 +85,8 @@ def _why_no_experiment(entrant: Entrant, point: Point) -> str:
         return "it was timed to a value of the loss, and an experiment to a fraction of the first error"
     if entrant.entry.is_asynchronous:
         return "its updates came from the first workers to finish, and simulate draws the workers uniformly"
-    if entrant.entry.control or entrant.entry.is_in_hindsight:
-        return "its delay and its compression depend on DeCo's rule, which simulate does not apply"
+    if entrant.entry.adapts:
+        return "DeCo's rule changes its delay and its compression during the run, which simulate does not do"
     if entrant.messages and entrant.messages.is_counted:
         return "its messages vary in length, and only compare prices these"
     return ""

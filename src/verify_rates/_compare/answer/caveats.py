@@ -147,7 +147,7 @@ def _name_choices_of_deco(races: Sequence[Race]) -> Iterator[str]:
             if chosen and study.method.partition("(")[0] == STATIC:
                 tau = format_range([one["tau"] for one in chosen], format_setting)
                 delta = format_range([one[DELTA] for one in chosen], format_setting)
-                yield f"{study.title} is tau = {tau} and delta = {delta}{where}."
+                yield f"{study.title} is tau = {tau} and delta = {delta}{where}, by its rule as we recall it."
 
 
 def _warn_of_edges(races: Sequence[Race]) -> Iterator[str]:
