@@ -9,7 +9,7 @@ import pytest
 import verify_rates as vr
 from verify_rates._guarantees.proofs import cache
 from verify_rates._guarantees.tuned_bound import tuned_bound
-from verify_rates.solvers._caching.kept_work import SWITCH
+from verify_rates.solvers._caching.setup_cache import SWITCH
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.proof.rate_program import RateProgram
 

@@ -68,7 +68,9 @@ def test_rows_data_and_copies_have_the_same_times(sweep, tmp_path):
 @slow
 def test_the_conditions_stand_in_a_caption_that_can_be_left_out(sweep):
     figure = sweep.plot(x="bandwidth", labels=["sparse", "dense"])
-    assert figure.axes[0].get_xlabel() == "bandwidth" and words(figure.get_supxlabel()) == sweep.caption("bandwidth")
+    caption = sweep.caption("bandwidth", labels=["sparse", "dense"])
+    assert figure.axes[0].get_xlabel() == "bandwidth" and words(figure.get_supxlabel()) == caption
+    assert "sparse: topk(k=10%)" in caption
     assert "latency 10 ms" in sweep.caption() and legend_of(figure) == ["sparse", "dense", "tuned runs", "proved"]
     for style in ({"caption": False}, {"title": ""}, {"ax": Figure().subplots()}):
         assert not sweep.plot(x="bandwidth", **style).get_supxlabel()
@@ -128,7 +130,7 @@ def test_the_exact_expectation_has_a_time():
 @slow
 def test_a_price_is_said_only_of_the_settings_that_pay_it():
     text = words(vr.guarantee(NOISY.replace(lr=0.5, steps=9), over={"accumulate": [1, 4]}, take="last"))
-    assert "ideal parameter server. accumulate=4: 4 batches a gradient." in text
+    assert "ideal parameter server. accumulate=4: the seconds assume 4 batches a gradient." in text
 
 
 @slow
@@ -142,7 +144,36 @@ def test_defaults_are_named_and_given_rates_are_not_called_tuned():
     answers = vr.guarantee(e, over={"method": ["sgd", "diloco(H=2)"]}, tune=True)
     assert "At the given learning rates, " in str(answers) and "tuned by runs" not in answers.caption("method")
     assert all("alpha = 0.7, beta = 0.9" in words(text) for text in (answers, answers.caption("method")))
-    assert legend_of(answers.plot())[0] == "sgd"
+    assert legend_of(answers.plot())[0] == "sgd" and winners.BY_DEFAULTS in words(answers)
+
+
+@slow
+def test_the_details_have_each_theorem_once(sweep):
+    assert all(sweep.details().count(str(one._leading.rate)) == 1 for one in sweep.values())
+
+
+@slow
+def test_a_figure_without_bounds_claims_none():
+    answers = vr.guarantee(PLAIN.replace(steps=9), over={"lr": [3, 4]})
+    figure = answers.plot()
+    assert "No bound was found." in answers.caption() and "proved" not in answers.caption()
+    assert not figure.axes[0].get_title() and all("no bound" in entry for entry in legend_of(figure)[:2])
+
+
+@slow
+def test_a_caption_says_if_compression_saves_no_time():
+    e = PLAIN.replace(method="cgd(lr=9)", problem="quadratic(n=4)", compressor="topk:1", steps=3)
+    answers = vr.guarantee(e, over={"delta": [0.43, 1]})
+    assert "Warning for delta=0.43: compression saves no time" in answers.caption("delta")
+    assert "delta=0.43: the ratio is rounded to" in words(answers)
+
+
+@slow
+def test_a_bound_on_the_gradient_needs_no_second_run(monkeypatch):
+    monkeypatch.setattr("verify_rates._guarantees.bounded_errors.repeated", None)
+    answer = vr.guarantee(vr.Experiment("gd(lr=0.5)", "nonconvex_logistic(n=2, lam=0.1)", target=0.5))
+    assert (answer.verdict, answer.measure) == ("passed", "grad_norm")
+    assert list(answer._as_asked.values) == list(vr.simulate(answer.experiment).values) == ["function_gap"]
 
 
 def test_workers_compete_only_on_the_same_data():

@@ -6,20 +6,20 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.solvers._caching import kept_work, result_cache
+from verify_rates.solvers._caching import result_cache, setup_cache
 from verify_rates.solvers._caching.result_cache import Kept
-from verify_rates.solvers._engine.kept_runs import keeping_runs
+from verify_rates.solvers._engine.run_cache import keeping_runs
 
 
 @pytest.fixture(autouse=True)
 def empty_cache(tmp_path, monkeypatch):
-    monkeypatch.delenv(kept_work.SWITCH)
+    monkeypatch.delenv(setup_cache.SWITCH)
     monkeypatch.setattr(result_cache, "folder", lambda: tmp_path)
 
 
 def stamp(method="sgd", problem="quadratic(n=4, d=3, mu=0.5)", gamma=0.1, **options):
     setup = vr.simulate(method, problem, {"gamma": gamma}, steps=1, **options).setup
-    return kept_work.store_of_setup("test", setup).stamp
+    return setup_cache.store_of_setup("test", setup).stamp
 
 
 class State(NamedTuple):

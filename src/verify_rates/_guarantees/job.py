@@ -34,7 +34,7 @@ from verify_rates._work.fingerprints import names_in
 from verify_rates._work.process_pool import Pool
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.solvers._engine.history import History
-from verify_rates.solvers._engine.kept_runs import keeping_runs
+from verify_rates.solvers._engine.run_cache import keeping_runs
 from verify_rates.theory.claims import Claim
 
 RUNS_OF_A_TUNING = 16  # its search costs about so many single runs of its greatest length

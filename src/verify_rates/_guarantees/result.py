@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -299,12 +299,12 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         """
         return views.figure(self, path, x=x, style=style)
 
-    def caption(self, x: str | None = None) -> str:
-        """The caption of the figure with this ``x``, as plain text."""
-        return str(views._derived("_guarantees", "_CAPTIONS", self, x))
+    def caption(self, x: str | None = None, *, labels: Sequence[str] | Mapping[str, str] | None = None) -> str:
+        """The caption of the figure with this ``x`` and these ``labels``, as plain text."""
+        return str(views._derived("_guarantees", "_CAPTIONS", self, x, labels))
 
     def details(self) -> str:
-        """The answer with all its remarks: the task, what was chosen, and the price of a step."""
+        """The answer with all its remarks: the task, what was chosen, the price of a step, and the theorems."""
         return str(views._derived("_guarantees", "_DETAILS", self))
 
     def to_csv(self, path: str | Path) -> Path:

@@ -172,6 +172,7 @@ def break_lines(text: Text, room: float) -> float:
     """Return by how many pixels the text has grown in height.  A formula stays on one line."""
     before = text.get_window_extent()
     whole = re.sub(r"(?<!\\)\$.*?\$", lambda formula: formula[0].replace(" ", "\0"), text.get_text())
+    whole = whole.replace(" = ", "\0=\0")
     lines = whole.splitlines() if "$" in whole else [whole]
     letters = max(map(len, whole.splitlines()), default=0)
     while text.get_window_extent().width > room and (letters := int(0.9 * letters)):

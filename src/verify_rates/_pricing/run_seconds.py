@@ -270,7 +270,10 @@ class RunClock:
     def warnings(self, steps: float) -> Iterator[str]:
         """Yield the reasons to doubt the seconds of so many steps."""
         compressor, d = self._setup.compressor, self._setup.problem.d
-        if not (isinstance(compressor, Identity | None) or self._is_simulated):
+        sends_all = isinstance(compressor, Identity | None) or (
+            not is_own(compressor) and getattr(compressor, "k", 0) == d
+        )
+        if not (sends_all or self._is_simulated):
             lost = question.asked(self._method, self._hyper, **self._network.given).lost_compression()
             yield from [f"Warning: {lost}"] if lost else []
         if not isinstance(compressor, TwoWay | ByTensor | None):

@@ -30,7 +30,7 @@ from verify_rates._tuning.runs.step_size_search import HORIZON_GROWTH, Ending, T
 from verify_rates._tuning.runs.tuner import Tuner
 from verify_rates._tuning.tuned_runs import TunedRuns, TuningQuestion
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._caching.kept_work import store_of_setup
+from verify_rates.solvers._caching.setup_cache import store_of_setup
 from verify_rates.solvers.compressors._two_way import TwoWay
 
 LUCKY_SEEDS = "Warning: some tuned runs miss the target with more seeds, so their time is doubtful"

@@ -17,8 +17,8 @@ from typing import TypeVar, cast
 
 from verify_rates._guarantees.assumptions import ClassOfRun, _compressors_of
 from verify_rates.solvers._caching.copies import _ResultPacker, _SharingReader
-from verify_rates.solvers._caching.kept_work import store_of
 from verify_rates.solvers._caching.result_cache import Kept, folder
+from verify_rates.solvers._caching.setup_cache import store_of
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.checker_gate import through_the_checker

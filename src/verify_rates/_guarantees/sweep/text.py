@@ -12,6 +12,7 @@ from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.grid import short_name
 from verify_rates._guarantees.report import (
     describe_task,
+    describe_theorems,
     list_notes,
     on_claim,
     on_last_iterate,
@@ -19,7 +20,7 @@ from verify_rates._guarantees.report import (
     warn_of_one_seed,
 )
 from verify_rates._guarantees.result import Guarantee, Guarantees
-from verify_rates._guarantees.sweep.remarks import name_untyped_values, say_once
+from verify_rates._guarantees.sweep.remarks import name_compressor, name_untyped_values, say_once
 from verify_rates._guarantees.sweep.tables import list_prices, make_tables
 from verify_rates._guarantees.sweep.winners import Timings, describe_winners, timings_of, warn_of_tuning, was_tuned
 from verify_rates._guarantees.timing import Timing
@@ -55,7 +56,8 @@ def _warnings(answers: Guarantees, timings: Timings) -> list[str]:
     for name, answer in answers.items():
         setting, timing = answers._settings[name], timings[name]
         on_verdict = () if answer._finding.headline == headline else _on_verdict(answer, timing)
-        of_runs[setting.name_of_runs] = [*on_verdict, *name_untyped_values(answer, setting, timing)]
+        untyped = [*name_untyped_values(answer, setting, timing), *name_compressor(answer, setting)]
+        of_runs[setting.name_of_runs] = [*on_verdict, *untyped]
         if timing.clock:
             of_networks[name] = list(timing.clock.remarks(timing.longest))
             assumed[name] = timing.clock.list_assumptions(setting.labels)
@@ -70,7 +72,7 @@ def _shared_first(clauses: Mapping[str, list[str]]) -> dict[str, list[str]]:
     for name, own in clauses.items():
         shared = [clause for clause in own if all(clause in other for other in clauses.values())]
         rest = ", ".join(clause for clause in own if clause not in shared)
-        sentences[name] = [MODELLED + ", ".join(shared), *filter(None, [rest])]
+        sentences[name] = [MODELLED + ", ".join(shared), *([f"the seconds assume {rest}"] if rest else [])]
     return sentences
 
 
@@ -108,7 +110,9 @@ def describe_in_detail(answers: Guarantees) -> str:
     timings = timings_of(answers)
     said = _warnings(answers, timings)
     remarks = [in_columns(remark) for remark in _remarks(answers, timings) if remark not in said]
-    return paragraphs([describe_settings(answers)], remarks, list_prices(timings))
+    by_runs = {setting.name_of_runs: answers[name] for name, setting in answers._settings.items()}
+    theorems = ([f"For {short_name(name) or 'these runs'}:", describe_theorems(one)] for name, one in by_runs.items())
+    return paragraphs([describe_settings(answers)], remarks, list_prices(timings), *theorems)
 
 
 def cell_of_settings(answers: Guarantees) -> str:

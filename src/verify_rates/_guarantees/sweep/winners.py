@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from verify_rates._guarantees.grid import Place, Setting, short_name
 from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.sweep.remarks import list_untuned_defaults
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._pricing.number_formats import format_range, format_ratio
@@ -19,6 +20,7 @@ from verify_rates._support.lists import join_with_and
 from verify_rates._tuning.ranking import TIE, fastest, is_undecided
 
 NO_RANKING = "The learning rates are not tuned by runs, so this is no ranking."
+BY_DEFAULTS = "Untuned defaults can change this order. Give their values, or vary them too."
 SAME_COMPUTE = "Warning: every batch is charged the same time, whatever its size; vary accumulate to charge for it."
 
 Timings = Mapping[str, Timing]
@@ -89,6 +91,9 @@ def describe_winners(answers: Guarantees, timings: Timings) -> list[str]:
     if answers.verdict is not Verdict.CONTRADICTED:
         compresses = any(timing.answer.history.settings["compressor"] for timing in timings.values())
         sentences += _on_proofs(races, places, "problem and compressor" if compresses else "problem")
+    methods = {name: setting for name, setting in answers._settings.items() if "method" in setting.labels}
+    if races and any(list_untuned_defaults(answers[name], one, timings[name]) for name, one in methods.items()):
+        sentences.append(BY_DEFAULTS)
     return sentences
 
 

@@ -15,16 +15,18 @@ from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
 
 from verify_rates._experiment.record import LEARNING_RATES
+from verify_rates._experiment.runs import setup_of
 from verify_rates._experiment.times import describe_goal
+from verify_rates._guarantees.curves import with_errors
 from verify_rates._guarantees.grid import AMOUNTS, Setting, format_amount, short_name
-from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.caption import read_axis
 from verify_rates._guarantees.sweep.rows import learning_rate_of
 from verify_rates._guarantees.sweep.winners import has_only_given_rates, timings_of, was_tuned
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._plots import canvas, figures, shared_axes
-from verify_rates._plots.history import SIZE, X_LABELS, check_format, guarantees_figure
+from verify_rates._plots.history import QUANTITIES, SIZE, X_LABELS, check_format, guarantees_figure
 from verify_rates._pricing.number_formats import format_range
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import UsageError
@@ -62,10 +64,13 @@ def _name_of_curve(setting: Setting, x: str) -> str:
 def settings_figure(answers: Guarantees, path: str | Path | None = None, *, x: str | None = None) -> Figure:
     check_format(path)
     x = choose_axis(x, answers._settings.values())
+    labels = canvas.style().get("labels")
     if x in X_LABELS:
-        caption = answers.caption(x) if len(answers) > 1 else ""
+        shown, caption = list(answers._shown.values()), ""
+        if len(shown) > 1:
+            shown, caption = list(map(_with_curve, shown)), answers.caption(x, labels=labels)
         methods = [one.typed("method") for one in answers._settings.values() if "method" in one.labels]
-        return guarantees_figure(list(answers._shown.values()), None, path, x, [None] * len(answers), caption, methods)
+        return guarantees_figure(shown, None, path, x, [None] * len(answers), caption, methods)
     timings = timings_of(answers)
     with nullcontext() if "ax" in canvas.style() else figures.context(canvas.settings("neurips")):
         figure, axes = canvas.new_axes(*SIZE)
@@ -74,9 +79,17 @@ def settings_figure(answers: Guarantees, path: str | Path | None = None, *, x: s
             name: timing.answer.history.settings | timing.times | {"network": timing.clock and timing.clock.to_dict()}
             for name, timing in timings.items()
         }
-        canvas.set_caption(figure, answers.caption(x))
+        canvas.set_caption(figure, answers.caption(x, labels=labels))
         canvas.save(figure, path, {"runs": about}, names)
     return figure
+
+
+def _with_curve(answer: Guarantee) -> Guarantee:
+    """Have runs without a bound drawn like the others: as their mean, and with a prediction in their own colour."""
+    is_standard = answer._timed_measure in QUANTITIES.keys() & setup_of(answer.history).standard
+    if answer.measure or len(answer.history.values) > 1 or not is_standard:
+        return answer
+    return with_errors(answer, answer._timed_measure)
 
 
 def _draw_times(axes: Axes, answers: Guarantees, timings: dict[str, Timing], x: str) -> list[str]:

@@ -128,7 +128,7 @@ class Output:
             return
         click.echo(in_shell("\n".join(report.opening(single)) if single else answers.details()))
         for answer in {answers._settings[name].name_of_runs: one for name, one in answers.items()}.values():
-            click.echo(in_shell(f"\n{report.describe_theorems(answer)}"))
+            click.echo(in_shell(f"\n{report.describe_theorems(answer)}") if single else "")
             run_report.print_details(answer._as_asked)
 
     def _add_covered_run(self, given: result.Guarantee) -> result.Guarantee | None:

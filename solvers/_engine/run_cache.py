@@ -19,7 +19,7 @@ from verify_rates.solvers._losses import LOSSES
 from verify_rates.solvers.measures import MEASURES
 
 with later():
-    from verify_rates.solvers._caching.kept_work import store_of
+    from verify_rates.solvers._caching.setup_cache import store_of
 
 LEAST_SECONDS = 0.05  # estimated; a shorter job takes about as long as its key
 MOST_NUMBERS = 2**21  # of one file
