@@ -16,6 +16,7 @@ from verify_rates._pricing.bandwidth_trace import read_recording
 from verify_rates._tuning.question.entries import read_entries
 from verify_rates._tuning.ranking import fastest
 from verify_rates.cli import main
+from verify_rates.cli._common.replay_line import describe_next_commands
 from verify_rates.theory._measurements.traces import constant, periodic
 
 ROWS = "time_s,bandwidth_bit_per_s\n0,4e6\n2,0\n4,1e6\n6,9e6\n16,2e6\n18,3e6\n"  # an outage, and a gap of 8 s
@@ -62,6 +63,16 @@ def test_deco_hides_a_constant_link_and_names_its_choice():
     assert again.hyper["tau"] == chosen["tau"]
     assert vr.simulate(again).time_to()["simulated_steps"] == static.tuned_steps
     assert "constant links" in in_a_line(result) and "starts in the trace" not in result.details()
+
+
+@pytest.mark.slow
+def test_deco_says_what_has_limited_its_choice_and_leads_to_a_bound():
+    asked = SMALL | {"accumulate": 2, "latency": "150ms", "bandwidth": "10kbit/s", "worst_case": False}
+    result = vr.compare("deco_static", **asked)
+    assert "asks for a delta below" in in_a_line(result) and "for steps of 2 batches" in in_a_line(result)
+    check, repeat = describe_next_commands(result.experiment, [], with_bound=True).split("Repeat")
+    assert "--guarantee" in check and "gamma=" not in check and "--steps" not in check
+    assert all("--accumulate 2" in line and "--target" in line for line in (check, repeat))
 
 
 @pytest.mark.slow

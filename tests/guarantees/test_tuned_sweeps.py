@@ -148,6 +148,13 @@ def test_defaults_are_named_and_given_rates_are_not_called_tuned():
 
 
 @slow
+def test_no_curve_of_times_hides_another():
+    over = {"method": ["sgd", "local_sgd(H=1)"], "latency": [1, 2]}
+    _, below, _, above = vr.guarantee(PLAIN.replace(lr=0.5), over=over).plot(x="latency").axes[0].lines
+    assert below.get_linewidth() > above.get_linewidth() and below.get_markersize() > above.get_markersize()
+
+
+@slow
 def test_the_details_have_each_theorem_once(sweep):
     assert all(sweep.details().count(str(one._leading.rate)) == 1 for one in sweep.values())
 

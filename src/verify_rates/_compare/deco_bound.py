@@ -66,7 +66,7 @@ def add_bound(entrant: StaticDeco, study: Study) -> Study:
     remarks = [
         f"The bound of {study.title} is for {delays}, and for every delta from {format_number(extremes.delta)} on"
     ]
-    if steps > followed:
+    if steps > followed and not entrant.recording.is_constant:
         remarks.append(band.describe_extrapolation(MAX_FOLLOWED))
     return replace(
         study,

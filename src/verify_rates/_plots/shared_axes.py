@@ -142,19 +142,20 @@ def name_by_differences(axes: Axes) -> None:
         Line2D([], [], color=figures.GREY, linestyle=line.get_linestyle(), marker=line.get_marker(), label=kind)
         for kind, line in kinds.items()
     ]
-    _uncover([run.curve for run in runs])
-    _uncover([run.known["proved bound"] for run in runs if "proved bound" in run.known])
+    uncover([run.curve for run in runs])
+    uncover([run.known["proved bound"] for run in runs if "proved bound" in run.known])
     spreads = {run.spread for run in runs if run.band}
     legend = axes.legend(handles=[*axes.get_legend_handles_labels()[0], *shared])
     if len(spreads) == 1:
         legend.set_title(spreads.pop(), legend.prop)
 
 
-def _uncover(lines: Sequence[Line2D]) -> None:
+def uncover(lines: Sequence[Line2D], within: float = SAME_CURVE) -> None:
     """Widen each line that a later one would mostly hide."""
     for above, below in combinations(lines[::-1], 2):
         x, y = np.asarray(below.get_xydata()).T
         x_above, y_above = np.asarray(above.get_xydata()).T
-        is_hidden = np.isclose(y, np.interp(x, x_above, y_above), rtol=SAME_CURVE, atol=0)
+        is_hidden = np.isfinite(y) & np.isclose(y, np.interp(x, x_above, y_above), rtol=within, atol=0)
         if is_hidden.mean() > 1 / 2:
             below.set_linewidth(max(below.get_linewidth(), above.get_linewidth() + WIDER))
+            below.set_markersize(max(below.get_markersize(), above.get_markersize() + 2 * WIDER))

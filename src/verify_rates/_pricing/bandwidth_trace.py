@@ -78,9 +78,14 @@ class Recording:
         return self._on_links[key]
 
     @property
+    def is_constant(self) -> bool:
+        """Whether it only stands for a link without a trace."""
+        return self.trace == CONSTANT_LINK
+
+    @property
     def in_words(self) -> str:
         """A clause on the trace, for the sentence on the network."""
-        if self.trace == CONSTANT_LINK:
+        if self.is_constant:
             return "constant links"
         mean = "scaled to the bandwidth shown, on average" if self.is_scaled else "the bandwidth shown is its mean"
         return (
@@ -89,7 +94,7 @@ class Recording:
 
     def remarks(self) -> Iterator[str]:
         """Yield sentences on what was made of the trace.  A warning reaches the short answer."""
-        if self.trace == CONSTANT_LINK:
+        if self.is_constant:
             return
         trace, facts = self.trace, self.trace.summary()
         yield (

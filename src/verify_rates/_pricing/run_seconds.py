@@ -314,13 +314,14 @@ def network_in_words(runs: Sequence[tuple[History, object]]) -> str:
 
 
 def _name_charges(history: History, network: object) -> list[str]:
-    """Name the size and the collective.  A given time line has named its own."""
+    """Name the batches, the size and the collective.  A given time line has named its own."""
     if not isinstance(network, Mapping) or history.setup is None:
         return []
     size = units.size_bytes(network.get("size", units.FLOAT_BYTES * history.setup.problem.d))
     usual = "ring" if any(np.ndim(network.get(name, 0)) for name in ("latency", "bandwidth")) else "ideal server"
     way = network.get("collective") or ("gossip" if history.setup.topology else usual)
-    return [f"{units.with_prefix(size, 'B')} model", way.partition("(")[0]]
+    batches = [f"{history.setup.batches} batches a gradient"] if history.setup.batches > 1 else []
+    return [*batches, f"{units.with_prefix(size, 'B')} model", way.partition("(")[0]]
 
 
 def _arguments(setup: Setup, network: Mapping[str, Any]) -> dict[str, Any]:

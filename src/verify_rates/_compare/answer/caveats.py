@@ -148,6 +148,12 @@ def _name_choices_of_deco(races: Sequence[Race]) -> Iterator[str]:
                 tau = format_range([one["tau"] for one in chosen], format_setting)
                 delta = format_range([one[DELTA] for one in chosen], format_setting)
                 yield f"{study.title} is tau = {tau} and delta = {delta}{where}, by its rule as we recall it."
+                batches = [point.tuned_batches for point in study.points if point.tuned_settings]
+                if max(batches) > 1:
+                    yield (
+                        f"That is for steps of {format_range(batches, format_setting)} batches. "
+                        "Set accumulate to 1 for its choice at your own batch."
+                    )
 
 
 def _warn_of_edges(races: Sequence[Race]) -> Iterator[str]:

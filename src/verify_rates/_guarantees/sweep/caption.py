@@ -48,6 +48,9 @@ def write_caption(answers: Guarantees, x: str | None, labels: Labels) -> str:
         sentences.append(f"Task: {', '.join(shared)}.")
     if x == "seconds" or x not in AXES_OF_ERRORS:
         sentences.append(network_in_words([(one.history, one.experiment.network) for one in answers.values()]))
+        compressing = [one.experiment.network for one in answers.values() if one.history.settings["compressor"]]
+        if compressing and all(network is not None and not network.get("encode") for network in compressing):
+            sentences.append("Compressing takes no time.")
         sentences += _warn_of_networks(timings, names)
     if answers.verdict is Verdict.CONTRADICTED:
         sentences.append("The check is contradicted.")
@@ -154,13 +157,15 @@ def _describe_task(experiment: Experiment) -> list[str]:
         options["shards"] = "iid"
     options["dtype"] = getattr(experiment.dtype, "__name__", experiment.dtype)
     options |= {"accumulate": None if experiment.accumulate == 1 else experiment.accumulate}
+    samples = None if data is None or options["shards"] == "copies" else getattr(problem, "A", None)
     return [
+        experiment._method.title or experiment._method.name,
         f"{problem.name} on {Path(data).name}" if isinstance(data, str | Path) else problem.name,
+        *([f"{samples.shape[0]:,} samples with {samples.shape[1]:,} features"] if samples is not None else []),
         *(f"{name} = {_format(value)}" for name, value in options.items() if value),
         *([] if getattr(problem, "stochastic", True) else ["exact gradients"]),
         counted(problem.n, "worker"),
         *([] if experiment.x0 is None else ["from a given start"]),
-        experiment._method.title or experiment._method.name,
         *(
             f"{name} = {_format(value)}"
             for name, value in experiment.hyper.items()

@@ -36,6 +36,7 @@ AXES = {"delta": r"compression ratio $\delta$", "tau": r"delay $\tau$", "H": "lo
 LINES = {"tuned": ("-", "o"), "simulated": ("-", "o"), "proved": ("--", "^"), "claimed": (":", "s")}
 UNTUNED = ("-.", "x")  # of a setting that the tuner cannot take, beside tuned ones
 RUNS = ("tuned", "simulated")
+SAME_TIME = 0.1  # relative; closer lines hide each other, since the axis spans several decades
 MOST_TICKS = 7
 TICK_WIDTH = 0.6  # inches, of a label with a unit
 
@@ -113,7 +114,7 @@ def _draw_times(axes: Axes, answers: Guarantees, timings: dict[str, Timing], x: 
     times = {name: _times_to_draw(timing, unit) for name, timing in timings.items()}
     styles = LINES | {"simulated": UNTUNED} if is_tuned else LINES
     lines = {kind: line for kind, line in styles.items() if any(kind in one for one in times.values())}
-    has_gaps = False
+    has_gaps, earlier = False, len(axes.lines)
     for colour, (label, names) in zip(itertools.cycle(shared_axes.PALETTE), curves.items()):
         entry = label if is_tuned else label + _name_rates(answers, names)
         for kind, (style, marker) in lines.items():
@@ -122,6 +123,8 @@ def _draw_times(axes: Axes, answers: Guarantees, timings: dict[str, Timing], x: 
             look: dict = {"ls": style, "marker": marker, "ms": 4, "color": colour, "label": entry}
             axes.plot([places[name] for name in names], values, **look)
             entry = shared_axes.HIDDEN
+    if len(set(places.values())) * len(curves) == len(places):  # all curves have the same places
+        shared_axes.uncover(axes.lines[earlier:], within=SAME_TIME)
     if any(np.isfinite(line.get_ydata()).any() for line in axes.lines):
         axes.set_yscale("log")
     else:

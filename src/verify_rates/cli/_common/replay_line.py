@@ -1,4 +1,4 @@
-"""Write the ``simulate`` command that repeats the winner of a comparison."""
+"""Write the ``simulate`` commands that repeat the winner of a comparison, and that check it against a bound."""
 
 from __future__ import annotations
 
@@ -12,10 +12,19 @@ from verify_rates._tuning.question.task import describe_problem
 from verify_rates.errors import Unsupported
 
 OPTIONS = ("compressor", "topology", "sampled", "accumulate", "steps", "every", "seeds", "seed", "engine", "measure")
+OF_TUNED_RUNS = {"steps", "every", "seeds", "seed", "engine", "arrival"}  # a guarantee chooses its own
 UNITS = {"latency": "s", "bandwidth": "bit/s", "compute": "s"}
 
 
-def write_simulate_line(experiment: Experiment, files: Sequence[str]) -> str:
+def describe_next_commands(experiment: Experiment, files: Sequence[str], *, with_bound: bool) -> str:
+    repeat = f"Repeat the winner's runs:\n{write_simulate_line(experiment, files)}"
+    if not with_bound:
+        return repeat
+    check = write_simulate_line(experiment, files, under_bound=True)
+    return f"Check the winner against a bound, with a learning rate that is chosen for the proof:\n{check}\n{repeat}"
+
+
+def write_simulate_line(experiment: Experiment, files: Sequence[str], *, under_bound: bool = False) -> str:
     """Return the command, with all the digits of its numbers.  ``files`` are those of ``--from``."""
     problem = describe_problem(experiment._problem)
     if problem is None or experiment.x0 is not None:
@@ -31,7 +40,11 @@ def write_simulate_line(experiment: Experiment, files: Sequence[str]) -> str:
 
     method = experiment._method
     hyper = {name: value for name, value in experiment.hyper.items() if value != method.hyper._field_defaults.get(name)}
+    if under_bound:
+        hyper.pop("gamma", None)
+        options = {name: value for name, value in options.items() if name not in OF_TUNED_RUNS}
     pieces = [shlex.quote(method.name), *(f"{name}={value}" for name, value in hyper.items())]
+    pieces += ["--guarantee"] if under_bound else []
     usual = with_defaults({"accumulate": 1, "encode": 0, "link": "fifo"}, experiment._problem)
     for name, given in options.items():
         values = given if isinstance(given, list | tuple) else [] if given == usual.get(name) else [given]
