@@ -68,7 +68,7 @@ def test_deco_hides_a_constant_link_and_names_its_choice():
 @pytest.mark.slow
 def test_deco_says_what_has_limited_its_choice_and_leads_to_a_bound():
     asked = SMALL | {"accumulate": 2, "latency": "150ms", "bandwidth": "10kbit/s", "worst_case": False}
-    result = vr.compare("deco_static", **asked)
+    result = vr.compare("deco_static", **asked | {"problem": "quadratic(n=2, d=16, sigma2=0.001)"})
     assert "asks for a delta below" in in_a_line(result) and "for steps of 2 batches" in in_a_line(result)
     check, repeat = describe_next_commands(result.experiment, [], with_bound=True).split("Repeat")
     assert "--guarantee" in check and "gamma=" not in check and "--steps" not in check
