@@ -69,3 +69,13 @@ def test_another_version_is_named():
         cluster._require_same(
             "w", {"version of numpy": "2.0", "file a": "1"}, {"version of numpy": "1.0", "file a": "2"}
         )
+
+
+@pytest.mark.exhaustive
+def test_a_cluster_gives_a_guarantee_the_same_answer(monkeypatch):
+    monkeypatch.setenv("VERIFY_RATES_KEEP_THEOREMS", "0")
+    e = vr.Experiment("delayed_sgd", "quadratic(n=2, sigma2=0.01)", target=0.01, network={"latency": "1s"})
+    with distributed.LocalCluster(n_workers=1, **LOOPBACK) as workers:
+        shared = str(vr.guarantee(e, over={"tau": [0, 1]}, scheduler=workers.scheduler_address))
+        assert workers.scheduler.n_tasks >= 4  # two checks and two tunings
+    assert shared == str(vr.guarantee(e, over={"tau": [0, 1]}, jobs=1))

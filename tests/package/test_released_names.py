@@ -17,7 +17,20 @@ from verify_rates.solvers.method import get_method
 from verify_rates.support.plain import Plain
 from verify_rates.theory.claims import claims
 
-RELEASES = ["d4890b8", "99c607a", "5d3a062", "a3d6f22", "1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0"]
+RELEASES = [
+    "d4890b8",
+    "99c607a",
+    "5d3a062",
+    "a3d6f22",
+    "1.0.0",
+    "1.1.0",
+    "1.2.0",
+    "1.3.0",
+    "1.4.0",
+    "1.5.0",
+    "1.6.0",
+    "1.7.0",
+]
 pytestmark = pytest.mark.parametrize("release", RELEASES)
 
 FOLDER = Path(__file__).parents[1] / "data" / "released"
