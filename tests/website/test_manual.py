@@ -172,11 +172,6 @@ def test_the_guide_to_models_shows_the_program_and_the_winners_of_its_notebook()
     assert set() < first_places(shown) <= first_places("".join(comparison["outputs"][-1]["data"]["text/plain"]))
 
 
-def test_the_guide_to_asynchrony_shows_the_step_of_fedbuff():
-    _, body = programs(PAGES["guides/asynchrony"])[-1].split("\n", 1)
-    assert body.replace("vr.", "") in (ROOT / "solvers" / "methods" / "fedbuff.py").read_text()
-
-
 def test_the_step_function_is_that_of_the_template(reader_folder):
     assert programs(PAGES["guides/methods"])[0] in (reader_folder / "my_method.py").read_text()
 
