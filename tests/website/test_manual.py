@@ -112,6 +112,9 @@ def test_an_example_prints_what_its_guide_shows(page, command, program, shown, r
     if command:  # in a process of its own, since other tests have loaded files with the same methods
         printed = subprocess.run([*TOOL, *shlex.split(command)], stdout=subprocess.PIPE, encoding="utf-8").stdout
     else:
+        if "import verify_rates" not in program:  # it continues the earlier programs of its page
+            blocks = programs(PAGES[page])
+            program = "\n".join(blocks[: blocks.index(program) + 1])
         run(program)
         printed = capsys.readouterr().out
     if page in TUNED:
