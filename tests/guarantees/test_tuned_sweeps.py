@@ -71,6 +71,7 @@ def test_the_conditions_stand_in_a_caption_that_can_be_left_out(sweep):
     caption = sweep.caption("bandwidth", labels=["sparse", "dense"])
     assert figure.axes[0].get_xlabel() == "bandwidth" and words(figure.get_supxlabel()) == caption
     assert "sparse: topk(k=10%)" in caption
+    assert legend_of(sweep.plot(x="bandwidth", labels=np.array(["a", "b"])))[:2] == ["a", "b"]
     assert "latency 10 ms" in sweep.caption() and legend_of(figure) == ["sparse", "dense", "tuned runs", "proved"]
     for style in ({"caption": False}, {"title": ""}, {"ax": Figure().subplots()}):
         assert not sweep.plot(x="bandwidth", **style).get_supxlabel()

@@ -168,7 +168,8 @@ def _faded_sums(values: np.ndarray, q: float, counts: np.ndarray) -> np.ndarray:
     """Return ``sum_{j<k} q^(k-1-j) values[j]`` for each count k.  The weights q^-j themselves would overflow."""
     if q == 1:
         return np.cumsum(values)[counts - 1]
-    weights, sums = q ** np.arange(np.diff(counts, prepend=0).max() + 1), [0.0]
+    weights = q ** np.arange(np.diff(counts, prepend=0).max() + 1)
+    sums = [0.0]
     for start, end in pairwise([0, *counts]):
         added = values[start:end][::-1] * weights[: end - start]
         sums.append(weights[end - start] * sums[-1] + added.sum())

@@ -106,7 +106,8 @@ def choose_settings(experiment: Experiment, claim: Claim | None, *, last_only: b
     chosen, bounded = experiment._chosen | {*proposal.hyper, *length}, ""
     has_usual_records = all(option is None for option in (experiment.measure, experiment.every, experiment.until))
     if has_usual_records and proposal.every_step not in ("", *trial.values):
-        complete, bounded = replace(complete, measure=next(iter(trial.values))), proposal.every_step
+        complete = replace(complete, measure=next(iter(trial.values)))
+        bounded = proposal.every_step
         chosen |= {"measure"}
     return Chosen(complete._with_choices(chosen), tuple(reasons), bounds, bounded)
 

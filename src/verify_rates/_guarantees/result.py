@@ -25,6 +25,7 @@ from verify_rates._tuning.pending import PendingTuning
 from verify_rates._tuning.tuned_runs import TunedRuns
 from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.run_cache import keeping_runs
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory.claims import Claim
@@ -117,7 +118,8 @@ class Guarantee(Told):
         if not self._lacks_asked_records:
             return self._given or self.history
         if "asked runs" not in self._memory:
-            self._memory["asked runs"] = run(self.experiment)
+            with keeping_runs():
+                self._memory["asked runs"] = run(self.experiment)
         return cast(History, self._memory["asked runs"])
 
     def _with_tuning(self, tuning: PendingTuning | None) -> Guarantee:

@@ -91,7 +91,7 @@ def method_title(history: History) -> str:
 
 def describe_value(name: str, value: float | Sequence[float]) -> str:
     """Write a hyper-parameter, or the ends of its schedule."""
-    symbol = rf"$\{name}$" if name in ("gamma", "tau", "alpha", "beta") else name
+    symbol = rf"$\{name}$" if name in ("gamma", "tau", "beta") else name
     if not isinstance(value, Sequence):
         return f"{symbol} = {value:{'.0f' if value % 1 == 0 else '.3g'}}"
     peak = f" to {max(value):.3g}" if max(value) > max(value[0], value[-1]) else ""  # of a warm-up

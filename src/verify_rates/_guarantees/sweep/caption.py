@@ -35,7 +35,7 @@ def write_caption(answers: Guarantees, x: str | None, labels: Labels) -> str:
 
     tasks = {name: _describe_task(one.experiment) for name, one in answers._settings.items()}
     shared, remarks = _shared(tasks), {}
-    may_hide_values = labels and (x in AXES_OF_ERRORS or x in NETWORK_OPTIONS)
+    may_hide_values = labels is not None and (x in AXES_OF_ERRORS or x in NETWORK_OPTIONS)
     for name, setting in answers._settings.items():
         method = setting.experiment._method
         own = ", ".join(part for part in tasks[name] if part not in (*shared, method.title, method.name))

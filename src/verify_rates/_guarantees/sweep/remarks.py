@@ -51,13 +51,13 @@ def list_untuned_defaults(answer: Guarantee, setting: Setting, timing: Timing) -
 def name_compressor(answer: Guarantee, setting: Setting) -> Iterator[str]:
     """Say what a ratio delta stands for."""
     setup = setup_of(answer.history)
-    kind, kept = getattr(setup.compressor, "name", ""), getattr(setup.compressor, "k", 0)
+    kind, k = getattr(setup.compressor, "name", ""), getattr(setup.compressor, "k", 0)
     if kind not in SPARSIFIERS or "delta" not in setting.name or "compressor" in setting.labels:
         return
     yield f"the compressor is {'unbiased ' if getattr(setup.compressor, 'scaled', False) else ''}{SPARSIFIERS[kind]}"
     delta = setting.number("delta") if "delta" in setting.labels else None
-    if kept and delta and not math.isclose(kept / setup.problem.d, delta, rel_tol=VISIBLE_ROUNDING):
-        yield f"the ratio is rounded to {kept} of {setup.problem.d} entries"
+    if k and delta and not math.isclose(k / setup.problem.d, delta, rel_tol=VISIBLE_ROUNDING):
+        yield f"the ratio is rounded to {k} of {setup.problem.d} entries"
 
 
 def say_once(sentences: Mapping[str, Sequence[str]], settings: Mapping[str, Setting]) -> list[str]:

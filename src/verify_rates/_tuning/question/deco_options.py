@@ -24,7 +24,7 @@ with later():
 
 BASE_METHOD = _BuiltIn("dd_ef_sgd")
 ADAPTIVE, STATIC = "deco_sgd", "deco_static"
-TITLES = {ADAPTIVE: "DeCo-SGD", STATIC: "DeCo's static choice"}
+TITLES = {ADAPTIVE: "DeCo-SGD", STATIC: "DeCo's choice for the mean"}
 HINDSIGHT = "Best static choice in hindsight"  # their rival, whose tau and delta are tuned by runs on the trace
 
 
