@@ -29,9 +29,9 @@ import verify_rates as vr
 
 
 class State(NamedTuple):
-    """What the method remembers.  The model and its copies start at x0; other fields start at 0."""
+    """The model and its copies start at x0; other fields start at 0."""
 
-    x: vr.PerWorker  # the model, one vector for each worker; it must be called x
+    x: vr.PerWorker  # each worker's model; it must be called x
     y: vr.Shared  # the server's model, one vector
 
 
@@ -41,11 +41,13 @@ class Hyper(NamedTuple):
     alpha: float = 1.0  # learning rate of the server
 
 
-@vr.method(state=State, hyper=Hyper, tuned={{"alpha": "server learning rate"}})  # tuned together with gamma
+# The values in `tuned` are tuned together with gamma.
+@vr.method(state=State, hyper=Hyper, tuned={{"alpha": "server learning rate"}})
 def {name}(s, w, h, t):
-    """Local gradient steps; every H steps the server moves towards the average model."""
-    # s is the state, h holds the hyper-parameters, and t counts the steps from 0.
-    # Pass w to every operation, such as grad and mean.  `verify-rates list operations` lists them.
+    """After H local steps, the server moves towards the average model."""
+    # s is the state, h holds the hyper-parameters, and t counts the steps
+    # from 0.  Pass w to every operation, such as grad and mean.
+    # `verify-rates list operations` lists them.
     x, y = s.x - h.gamma * vr.grad(w, s.x), s.y
     if (t + 1) % h.H == 0:
         y = y + h.alpha * (vr.mean(w, x) - y)
