@@ -17,7 +17,7 @@ from verify_rates._experiment.caveats import Caveat, Kind
 from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import clock_of_runs
 from verify_rates._guarantees import run_rate
-from verify_rates._guarantees.sweep import caption, setting_caveats
+from verify_rates._guarantees.sweep import caption, setting_caveats, stated_values
 from verify_rates._plots import comparison
 from verify_rates.cli import main
 from verify_rates.solvers.method import Method
@@ -290,9 +290,10 @@ def test_waiting_workers_could_take_a_larger_batch(compute, sigma2, is_said):
     assert ("The batch size is not tuned" in words(answers)) == is_said
 
 
-def test_on_one_network_each_method_has_one_line():
+def test_on_one_network_each_method_has_one_line(tmp_path):
     e = PLAIN.replace(problem="quadratic(n=2, sigma2=0.001)", target=0.01, network=NETWORKS["data centre"])
-    table = vr.guarantee(e, over={"method": ["gd", "local_sgd(H=2)"]}).latex()
+    table = vr.guarantee(e, over={"method": ["gd", "local_sgd(H=2)"]}).latex(labels=[" proved", "ours"])
+    assert "Overfull" not in compiled(rf"{TWO_COLUMNS}\begin{{document}}\noindent{table}\end{{document}}", tmp_path)
     assert table.count(r"\\") == 3 and "{seconds} & {interval} & {proved}" in table
 
 
@@ -309,3 +310,24 @@ def test_a_value_at_the_end_of_its_range_is_named():
     method = Method("slow_ball", usual.step, usual.state, usual.hyper, start=usual.start, tuned=narrow)
     answers = vr.guarantee(PLAIN.replace(method=method), over={"seed": [0]}, prove=False)
     assert "The tuned beta = 0.1 is at the end of its range." in words(answers)
+
+
+@pytest.mark.parametrize(("measure", "is_of_mean"), [("grad_l1", True), ("loss", True), ("consensus_error", False)])
+def test_only_a_measure_of_the_mean_model_is_called_so(measure, is_of_mean):
+    e = PLAIN.replace(method="gossip_sgd(lr=0.5)", topology="ring", measure=measure, steps=9)
+    answers = vr.guarantee(e, over={"seed": [0]}, prove=False)
+    for text in map(words, (answers, *answers.values())):
+        assert ("mean model" in text) == is_of_mean
+
+
+def test_a_small_target_reads_alike_in_the_answer_and_its_captions():
+    answers = vr.guarantee(PLAIN.replace(target=1e-6, steps=4), over={"lr": [0.5, 1]}, prove=False)
+    for text in (answers, answers.caption(of="plot"), answers.caption(of="latex")):
+        assert "1e-06 of the initial" in words(text)
+
+
+def test_a_method_with_only_shared_values_does_not_use_its_defaults(monkeypatch):
+    monkeypatch.setattr(stated_values, "_list_values_of_bound", lambda record: ["beta = 0"])
+    answers = vr.guarantee(PLAIN.replace(lr=0.5, steps=4), over={"method": METHODS[:2]}, prove=False)
+    text = answers.caption(of="latex")
+    assert "All methods use" in text and "SGD uses only the shared values; its bound has" in text

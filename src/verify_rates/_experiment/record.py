@@ -96,8 +96,9 @@ class Experiment(views._Experiment, Packed):
         defaults of :func:`verify_rates.compare`.  Without one, nothing is timed.
     measure : the error, by default that of ``simulate``.  Of several, the first is timed.
     target : the fraction of the first error to which runs and bounds are timed, as 0.01 or "1%".
-    arrival : "lasting" counts the rounds until the runs' mean stays at the target to their end.  With "first", as in
-        ``compare``, it need only stay there on average for 50 % more steps.
+    arrival : "lasting" counts the rounds until the runs' mean is at the target in all later records; set ``every=1``
+        if noise may lift it between two of them.  With "first", as in ``compare``, the mean need only stay at the
+        target on average for 50 % more steps.
 
     Returns
     -------

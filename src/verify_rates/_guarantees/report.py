@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 from verify_rates._experiment import caveats
 from verify_rates._experiment.runs import is_random
-from verify_rates._experiment.times import ERRORS, name_error
+from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.timing import STAYS, Timing
@@ -34,8 +34,8 @@ def describe_task(histories: Sequence[History]) -> str:
     names = " and ".join(dict.fromkeys(one["method"] for one in (first, *others)))
     method = ", ".join(filter(None, [names, *values]))
     problems = dict.fromkeys(map(_describe_problem, (first, *others)))
-    is_usual = all(history.values.keys() <= ERRORS.keys() for history in histories)  # an own one may read each worker
-    of_mean = " The error is that of the workers' mean model." if first["topology"] and is_usual else ""
+    is_of_mean = all(is_of_mean_model(history, measure) for history in histories for measure in history.values)
+    of_mean = " The error is that of the workers' mean model." if first["topology"] and is_of_mean else ""
     return "\n".join([f"Method: {method}.{of_mean}", *problems])
 
 

@@ -25,7 +25,7 @@ from verify_rates.theory._typeset.result_table import (
 from verify_rates.theory._typeset.text import Latex
 
 BIT_UNITS = ("bits", "kbit", "Mbit", "Gbit", "Tbit")
-BOUND_ROWS = {" proved": "proved", " claimed": "claimed"}  # the space indents a label
+BOUNDS = ("proved", "claimed")
 INTERVAL = "interval"
 
 
@@ -46,6 +46,14 @@ class Column(NamedTuple):
         return format_entry(cost.of(self.unit) / 1000**self.thousands, is_count=self.unit in ("rounds", "steps"))
 
 
+class Entry(NamedTuple):
+    """The cells of one rival, one for each column: those of its runs, and those of each kind of bound."""
+
+    label: str
+    runs: list[Cell]
+    bounds: dict[str, list[Cell]]
+
+
 def typeset_settings(answers: Guarantees, labels: Labels) -> Latex:
     records = records_of(answers)
     names = prose_names(records, labels)
@@ -57,24 +65,32 @@ def typeset_settings(answers: Guarantees, labels: Labels) -> Latex:
     sections, is_tuned = [], any(record.was_tuned for record in records)
     for task, columns in by_task.items():
         header = [_name_column(column, records) for column in columns]
-        section = Section(task, header, list(_make_rows(columns, names, is_tuned=is_tuned)))
-        sections.append(_side_by_side(section) if len(columns) == 1 else section)
+        arrange = _side_by_side if len(columns) == 1 else _stacked
+        sections.append(arrange(task, header, list(_make_entries(columns, names, is_tuned=is_tuned))))
     return Latex.of([typeset_table(sections)])
 
 
-def _side_by_side(section: Section) -> Section:
-    """A single cost leaves room for its interval and its bounds in the same line."""
-    lines: list[tuple[str, Cell, dict[str, Cell]]] = []
-    for label, (cell,) in section.rows:
-        if label in BOUND_ROWS:
-            *_, beside = lines[-1]
-            beside[BOUND_ROWS[label]] = cell
-        else:
-            lines.append((label, cell._replace(interval=""), {INTERVAL: Cell(cell.interval)} if cell.interval else {}))
+def _stacked(title: str, header: list[list[str]], entries: Sequence[Entry]) -> Section:
+    rows = []
+    for entry in entries:
+        rows.append(Row(entry.label, entry.runs))
+        rows += [Row(f" {kind}", cells) for kind, cells in entry.bounds.items()]  # the space indents a label
+    return Section(title, header, rows)
 
-    titles = [title for title in (INTERVAL, *BOUND_ROWS.values()) if any(title in beside for *_, beside in lines)]
-    rows = [Row(label, [cell, *(beside.get(title, Cell("")) for title in titles)]) for label, cell, beside in lines]
-    return Section(section.title, [*section.header, *([title] for title in titles)], rows)
+
+def _side_by_side(title: str, header: list[list[str]], entries: Sequence[Entry]) -> Section:
+    """A single cost leaves room for its interval and its bounds in the same line."""
+    has_intervals = any(entry.runs[0].interval for entry in entries)
+    kinds = [kind for kind in BOUNDS if any(kind in entry.bounds for entry in entries)]
+
+    rows = []
+    for label, (cell,), bounds in entries:
+        cells = [cell._replace(interval=""), Cell(cell.interval)] if has_intervals else [cell]
+        cells += [bounds[kind][0] if kind in bounds else Cell("") for kind in kinds]
+        rows.append(Row(label, cells))
+
+    further = [INTERVAL, *kinds] if has_intervals else kinds
+    return Section(title, [*header, *([name] for name in further)], rows)
 
 
 def _name_column(column: Column, records: Sequence[Record]) -> list[str]:
@@ -84,15 +100,17 @@ def _name_column(column: Column, records: Sequence[Record]) -> list[str]:
     return [*network, BIT_UNITS[column.thousands] if column.unit == "bits" else column.unit]
 
 
-def _make_rows(columns: Sequence[Column], names: Mapping[str, str], *, is_tuned: bool) -> Iterator[Row]:
+def _make_entries(columns: Sequence[Column], names: Mapping[str, str], *, is_tuned: bool) -> Iterator[Entry]:
     for index, first in enumerate(columns[0].race):
         cells = [_cell_of_runs(column.race[index], column, is_tuned=is_tuned) for column in columns]
         is_mixed = any(record.measure != first.measure for record in columns[0].race)
-        yield Row(names[name_of_rival(first)] + (f" ({name_error(first.measure)})" if is_mixed else ""), cells)
-        for label, kind in BOUND_ROWS.items():
+        label = names[name_of_rival(first)] + (f" ({name_error(first.measure)})" if is_mixed else "")
+        bounds = {}
+        for kind in BOUNDS:
             cost = first.checked.costs.get(kind)
             if cost and math.isfinite(cost.steps) and first.checked.measure == first.measure:
-                yield Row(label, [Cell(one.write(one.race[index].checked.costs[kind])) for one in columns])
+                bounds[kind] = [Cell(one.write(one.race[index].checked.costs[kind])) for one in columns]
+        yield Entry(label, cells, bounds)
 
 
 def _cell_of_runs(record: Record, column: Column, *, is_tuned: bool) -> Cell:

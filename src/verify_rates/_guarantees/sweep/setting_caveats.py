@@ -9,7 +9,7 @@ from dataclasses import replace
 from verify_rates._experiment import caveats
 from verify_rates._experiment.caveats import WARNING, Caveat, Kind
 from verify_rates._experiment.runs import setup_of
-from verify_rates._experiment.times import ERRORS, name_error
+from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.report import (
     find_in_task,
@@ -71,7 +71,7 @@ def _find_in_measure(answer: Guarantee, timed: str) -> Iterator[Caveat]:
         yield Caveat(
             Kind.UNKNOWN_MINIMUM, f"the minimum is unknown, so the gap counts from its lower bound {lowest:.3g}"
         )
-    if answer.history.settings["topology"] and (timed in ERRORS or timed in setup_of(answer.history).standard):
+    if answer.history.settings["topology"] and is_of_mean_model(answer.history, timed):
         yield caveats.on_mean_model(name_error(timed))
 
 

@@ -38,7 +38,8 @@ def state_values(records: Sequence[Record], names: Mapping[str, str], *, with_bo
         of_bound = _by_task(own, records, _list_values_of_bound) if with_bounds else ""
         if uses or of_bound or not shared:
             ending = f"; its bound has {of_bound}" if of_bound else ""
-            clauses[name] = own[0].title, f"uses {uses or 'its defaults'}{ending}"
+            otherwise = "only the shared values" if shared else "its defaults"
+            clauses[name] = own[0].title, f"uses {uses or otherwise}{ending}"
 
     if len(clauses) == len(names) and len(set(clauses.values())) == 1:
         yield f"{' '.join(next(iter(clauses.values())))}."
