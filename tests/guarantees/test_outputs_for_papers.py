@@ -4,6 +4,7 @@ import csv
 import html
 import json
 import math
+import re
 import shlex
 
 import numpy as np
@@ -18,6 +19,7 @@ from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import clock_of_runs
 from verify_rates._guarantees import run_rate
 from verify_rates._guarantees.sweep import caption, setting_caveats, stated_values
+from verify_rates._guarantees.sweep.task import Task
 from verify_rates._plots import comparison
 from verify_rates.cli import main
 from verify_rates.solvers.method import Method
@@ -312,7 +314,14 @@ def test_a_value_at_the_end_of_its_range_is_named():
     assert "The tuned beta = 0.1 is at the end of its range." in words(answers)
 
 
-@pytest.mark.parametrize(("measure", "is_of_mean"), [("grad_l1", True), ("loss", True), ("consensus_error", False)])
+def loss(s, w, h):
+    """A measure of each worker, under the name of a built-in one."""
+    return vr.sqnorm(w, s.x - vr.spread(w, vr.optimum(w)))
+
+
+@pytest.mark.parametrize(
+    ("measure", "is_of_mean"), [("grad_l1", True), ("loss", True), ("consensus_error", False), (loss, False)]
+)
 def test_only_a_measure_of_the_mean_model_is_called_so(measure, is_of_mean):
     e = PLAIN.replace(method="gossip_sgd(lr=0.5)", topology="ring", measure=measure, steps=9)
     answers = vr.guarantee(e, over={"seed": [0]}, prove=False)
@@ -331,3 +340,49 @@ def test_a_method_with_only_shared_values_does_not_use_its_defaults(monkeypatch)
     answers = vr.guarantee(PLAIN.replace(lr=0.5, steps=4), over={"method": METHODS[:2]}, prove=False)
     text = answers.caption(of="latex")
     assert "All methods use" in text and "SGD uses only the shared values; its bound has" in text
+
+
+@pytest.mark.parametrize(
+    ("problem", "details"),
+    [
+        ("quadratic(zeta2_star=1)", "exact gradients; one Hessian for all workers"),
+        ("quadratic(common=false)", "exact gradients; a different Hessian for each worker"),
+        ("quadratic(mu=0, radius=100)", "exact gradients; the problem's options mu=0, radius=100"),
+        ("quadratic(noise=pareto, tail=3, scale=1)", "the problem's options noise=pareto, tail=3, scale=1"),
+        ("logistic(samples=50, sigma2=1, intercept=true)", "the problem's options sigma2=1, intercept=True"),
+        ("logistic(samples=50, batch=2, shards=label)", "a batch size of 2"),
+    ],
+)
+def test_a_task_names_each_option_that_differs_from_its_default(problem, details):
+    assert "; ".join(Task.of(vr.Experiment("gd", problem)).details) == details
+
+
+@pytest.mark.parametrize("common", [True, False])
+def test_a_task_that_hides_the_drift_is_warned_of(common):
+    e = PLAIN.replace(problem=f"quadratic(zeta2_star=1, common={common})", lr=0.5, steps=80)
+    answers = vr.guarantee(e, over={"method": ["gd", "local_sgd(H=8)"]}, prove=False)
+    without, with_drift = (one.history.values["distance"][0, -1] for one in answers.values())
+    assert (with_drift == pytest.approx(without)) == common
+    assert ("Warning for local_sgd(H=8): the workers share one Hessian" in words(answers)) == common
+
+
+def test_all_bands_cover_the_same_number_of_seeds():
+    e = PLAIN.replace(problem="quadratic(n=2, sigma2=1)", lr=0.5, steps=40)
+    answers = vr.guarantee(e, over={"method": [("gd", {"seeds": 3}), ("gd", {"seeds": 12})]}, prove=False)
+    (panel,) = answers.plot_errors(x="steps").axes
+    few, many = (band.get_paths()[0].vertices for band in panel.collections)
+    assert few == pytest.approx(many)
+    assert "means over 3 or 12 seeds, and bands show the range of the first 3." in answers.caption()
+
+
+def test_a_caption_names_a_cold_start_and_each_tuned_value():
+    text = vr.guarantee(PLAIN, over={"method": ["heavy_ball", "ef21(compressor=topk:8)"]}, prove=False).caption()
+    assert "EF21 uses a cold start" in text
+    assert re.search(r"the tuned learning rate . = [\d.]+ and momentum . = ", text)
+
+
+def test_a_bound_that_passes_without_reaching_the_target_has_its_remedy():
+    e = PLAIN.replace(problem="quadratic(n=2, sigma2=0.01)", steps=200)
+    answers = vr.guarantee(e, over={"lr": [0.5]})
+    assert answers.verdict == "passed" and "no time" in words(answers)
+    assert "smaller learning rate has a bound that reaches the target" in words(answers)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple, cast
 
@@ -40,6 +41,11 @@ def choose_drawn(answer: Guarantee, record: Record) -> Drawn:
         is_tuned=is_tuned,
         is_untuned=bool(asked._open_rate) and not is_tuned,
     )
+
+
+def count_band_seeds(drawn: Iterable[Drawn]) -> int:
+    """A range widens with the number of seeds, so all bands of a figure take the same number."""
+    return min((one.seeds for one in drawn if one.seeds > 1), default=1)
 
 
 @keeping_runs()

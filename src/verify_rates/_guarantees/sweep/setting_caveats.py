@@ -21,6 +21,7 @@ from verify_rates._guarantees.report import (
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.messages import typed_delta
 from verify_rates._guarantees.sweep.record import Record, Tuned
+from verify_rates._guarantees.sweep.task import differ_only_by_shifts
 from verify_rates._guarantees.sweep.winners import group_by_place, list_leaders_by_momentum
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
@@ -33,6 +34,12 @@ SAME_COMPUTE = Caveat(
     Kind.SECONDS,
     "every batch is charged the same time, whatever its size",
     "; vary accumulate to charge for it",
+    is_warning=True,
+)
+SHARED_HESSIAN = Caveat(
+    Kind.DATA,
+    "the workers share one Hessian, so their drift can cancel in the mean model",
+    "; the problem's option common=false avoids that",
     is_warning=True,
 )
 GIVEN_RATE = Caveat(Kind.GIVEN_RATE, "it keeps its given learning rate, while others are tuned", is_warning=True)
@@ -71,8 +78,16 @@ def _find_in_measure(answer: Guarantee, timed: str) -> Iterator[Caveat]:
         yield Caveat(
             Kind.UNKNOWN_MINIMUM, f"the minimum is unknown, so the gap counts from its lower bound {lowest:.3g}"
         )
-    if answer.history.settings["topology"] and is_of_mean_model(answer.history, timed):
+    if not is_of_mean_model(answer.history, timed):
+        return
+    if answer.history.settings["topology"]:
         yield caveats.on_mean_model(name_error(timed))
+    if differ_only_by_shifts(answer.experiment.problem) and _keeps_own_models(answer):
+        yield SHARED_HESSIAN
+
+
+def _keeps_own_models(answer: Guarantee) -> bool:
+    return answer.history.final["x"].ndim == 3  # seeds, workers and coordinates
 
 
 def _find_in_bound(answer: Guarantee, shown: Timing, tuned: Tuned | None) -> Iterator[Caveat]:
@@ -81,6 +96,8 @@ def _find_in_bound(answer: Guarantee, shown: Timing, tuned: Tuned | None) -> Ite
     if answer.verdict is not Verdict.PASSED or not is_plain:
         why = answer.why if answer.why.startswith("no bound") else f"no bound: {answer.why}"
         sentences += [answer._finding.sentence if answer._leading.ok or answer.claim else why, *list_notes(answer)]
+    elif math.isinf(shown.steps["proved"]):
+        sentences += list_notes(answer)
     sentences += warn_of_one_seed(answer)
     if not (tuned and tuned.were_run):
         sentences += on_prediction(shown)

@@ -34,7 +34,7 @@ def state_values(records: Sequence[Record], names: Mapping[str, str], *, with_bo
     for typed, name in names.items():
         own = [record for record in records if name_of_rival(record) == typed]
         fixed, tuned = (_by_task(own, records, parts_of) for parts_of in (list_fixed, _list_tuned_values))
-        uses = ", with ".join(filter(None, [fixed, tuned and f"the tuned {_name_tuned(own)} {tuned}"]))
+        uses = ", with ".join(filter(None, [fixed, tuned and f"the tuned {tuned}"]))
         of_bound = _by_task(own, records, _list_values_of_bound) if with_bounds else ""
         if uses or of_bound or not shared:
             ending = f"; its bound has {of_bound}" if of_bound else ""
@@ -73,18 +73,21 @@ def _list_fixed_values(record: Record) -> Iterator[str]:
     chosen, method = record.tuned.chosen if record.tuned else (), record.setting.experiment._method
     for name, value in _values_of_runs(record).items():
         is_off = value == 0 or (value == 1 and name not in method._real_names)
-        if name not in chosen and (name in record.given or not is_off):
+        if name == "warm" and is_off and name not in record.given:  # readers may assume a warm one
+            yield "a cold start"
+        elif name not in chosen and (name in record.given or not is_off):
             typed = record.given.get(name)
             yield equation(name, typed if isinstance(typed, str) and isinstance(value, list) else value)
 
 
 def _list_tuned_values(record: Record) -> list[str]:
-    return [equation(name, record.tuned.values[name]) for name in record.tuned.chosen] if record.tuned else []
-
-
-def _name_tuned(own: Sequence[Record]) -> str:
-    method = own[0].setting.experiment._method
-    return join_with_and(dict.fromkeys(title_of(method, name) for one in own if one.tuned for name in one.tuned.chosen))
+    if record.tuned is None:
+        return []
+    phrases = []
+    for name in record.tuned.chosen:
+        title, value = title_of(record.setting.experiment._method, name), equation(name, record.tuned.values[name])
+        phrases.append(value if title == name else f"{title} {value}")
+    return phrases
 
 
 def _list_values_of_bound(record: Record) -> list[str]:

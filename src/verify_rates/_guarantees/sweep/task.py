@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, fields, is_dataclass
 from pathlib import Path
 
 from verify_rates._experiment.record import FULL_PASS, Experiment
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import counted, either, join_with_and
+from verify_rates.problems.base import Family
 from verify_rates.solvers._data_paths import without_options
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._typeset.captions import equation
@@ -32,6 +33,9 @@ SPLITS = {
     "client": "split by client among",
     "copies": "copied to each of",
 }
+# The options of a problem that have their own words, or that only say how a file is read.
+WORDED_OPTIONS = {"n", "data", "batch", "standardise", "weights", "common", "sha256", "zero_based"}
+WORDED_FOR_TABLES = {"lam", "samples", "features", "shards", "alpha"}
 
 
 @dataclass(frozen=True)
@@ -62,7 +66,9 @@ class Task:
         split = str(vars(problem)["shards"]).replace("homogeneous", "iid") if is_table else ""
         samples, features = vars(problem)["A"].shape if is_table else (None, None)
         names = ("lam",) if is_table else ("d", "L", "mu", "sigma2", "zeta2_star")
-        constants = {name: getattr(problem, name, None) for name in names}
+        values = {name: getattr(problem, name, None) for name in names}
+        constants = {name: value for name, value in values.items() if value and isinstance(value, int | float)}
+        stated = {*WORDED_OPTIONS, *constants, *(WORDED_FOR_TABLES if is_table else ())}
         return cls(
             problem=without_folders(whole.name),
             workers=whole.n,
@@ -72,14 +78,10 @@ class Task:
             split=split,
             clients=getattr(problem, "_client_count", 0),
             batch=getattr(problem, "batch", None),
-            constants=tuple((name, value) for name, value in constants.items() if value and _is_number(value)),
-            details=tuple(_list_details(experiment, problem)),
+            constants=tuple(constants.items()),
+            details=(*_list_details(experiment, problem), *_name_other_options(problem, stated)),
             other_data="" if is_table else getattr(problem, "data_read", ""),
         )
-
-
-def _is_number(value: object) -> bool:
-    return isinstance(value, int | float)
 
 
 def name_data(data: object) -> str:
@@ -101,6 +103,10 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
         yield f"the Dirichlet parameter {vars(problem)['alpha']:g}"
     if getattr(problem, "standardise", False):
         yield "standardised features"
+    if differ_only_by_shifts(problem):
+        yield "one Hessian for all workers"
+    elif isinstance(problem, Family) and not getattr(problem, "common", True):
+        yield "a different Hessian for each worker"
     if has_weights(experiment.problem):
         yield "weighted workers"
     if experiment.sampled:
@@ -111,6 +117,33 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
         yield "a given starting point"
     if experiment.dtype is not None:
         yield f"arithmetic in {getattr(experiment.dtype, '__name__', experiment.dtype)}"
+
+
+def differ_only_by_shifts(problem: object) -> bool:
+    """Whether the workers have the same quadratic around different minimisers."""
+    return isinstance(problem, Family) and bool(getattr(problem, "common", False) and vars(problem)["zeta2_star"])
+
+
+def _name_other_options(problem: object, stated: set[str]) -> Iterable[str]:
+    """Name each option that is not at its default, so that different tasks do not read alike."""
+    if not (isinstance(problem, Family) and is_dataclass(problem)):
+        return
+    given, changed = problem._given_options(), []
+    for field in fields(problem):
+        value = given.get(field.name, field.default)
+        is_implied = field.name == "noise" and value in ("none", "batch", "gaussian")
+        if field.name in stated or is_implied or not isinstance(value, str | int | float | list | tuple):
+            continue
+        if value != field.default:
+            changed.append(f"{field.name}={_write_option(value)}")
+    if changed:
+        yield f"the problem's {'option' if len(changed) == 1 else 'options'} {', '.join(changed)}"
+
+
+def _write_option(value: object) -> str:
+    if isinstance(value, list | tuple):
+        return "|".join(map(_write_option, value))
+    return f"{value:g}" if isinstance(value, float) else str(value)
 
 
 def _count_workers(tasks: Sequence[Task]) -> str:

@@ -20,7 +20,7 @@ from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.axes import Units, read_units
 from verify_rates._guarantees.sweep.caption import COSTS, caption_of_errors
-from verify_rates._guarantees.sweep.error_runs import Drawn, choose_drawn, make_runs
+from verify_rates._guarantees.sweep.error_runs import Drawn, choose_drawn, count_band_seeds, make_runs
 from verify_rates._guarantees.sweep.names import name_place, name_rivals, read_labels
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
@@ -68,6 +68,7 @@ class _Panel(NamedTuple):
     unit: str
     title: str
     rivals: Sequence[_Series]
+    band_seeds: int
 
 
 def choose_units(x: Units, settings: Collection[Setting]) -> list[str]:
@@ -153,6 +154,7 @@ def _collect_series(answers: Guarantees, records: Sequence[Record]) -> list[_Ser
 
 def _arrange(series: Sequence[_Series], units: Sequence[str]) -> list[_Panel]:
     records, panels = [one.record for one in series], []
+    band_seeds = count_band_seeds(one.drawn for one in series)
     for unit in units:
         groups: dict[object, dict[str, _Series]] = {}
         for one in series:
@@ -161,7 +163,7 @@ def _arrange(series: Sequence[_Series], units: Sequence[str]) -> list[_Panel]:
             if any(one.drawn.measure != first.drawn.measure for one in others):
                 raise UsageError("the settings record different errors; give all of them the same measure.")
             title = ", ".join(name_place(first.record, records, _idle_quantities(first.record.setting, unit)))
-            panels.append(_Panel(unit, title, [first, *others]))
+            panels.append(_Panel(unit, title, [first, *others], band_seeds))
     return panels
 
 
@@ -178,7 +180,7 @@ def _make_axes(panels: int, units: int) -> tuple[Figure, list[Axes]]:
     return figure, [figure.add_subplot(down, across, 1 + index) for index in range(panels)]
 
 
-def _make_curve(series: _Series, unit: str) -> Curve:
+def _make_curve(series: _Series, unit: str, band_seeds: int) -> Curve:
     """Within a round the workers' models are apart, so only the ends of rounds count, if enough are recorded."""
     runs = series.runs
     ends = runs.steps % steps_per_round(setup_of(runs)) == 0
@@ -189,8 +191,9 @@ def _make_curve(series: _Series, unit: str) -> Curve:
     errors = np.where(np.isfinite(errors), errors, math.nan)
     arrival = float(np.interp(series.arrival, runs.steps[ends], costs, right=math.nan))
     has_own_length = series.record.setting.experiment.steps is not None
+    band = errors[:band_seeds]
     return Curve(
-        costs, errors.mean(axis=0), errors.min(axis=0), errors.max(axis=0), costs[-1] if has_own_length else arrival
+        costs, errors.mean(axis=0), band.min(axis=0), band.max(axis=0), costs[-1] if has_own_length else arrival
     )
 
 
@@ -198,14 +201,14 @@ def _draw_runs(axes: Axes, panel: _Panel, scale: str | None, *, is_last: bool) -
     first = panel.rivals[0]
     is_timed = any(one.drawn.is_tuned and one.drawn.measure == one.record.measure for one in panel.rivals)
     target = first.record.target * first.first_error if is_timed else None
-    curves = [_make_curve(one, panel.unit) for one in panel.rivals]
+    curves = [_make_curve(one, panel.unit, panel.band_seeds) for one in panel.rivals]
     lines = draw_curves(axes, curves, target, scale=scale)
 
     measure = first.drawn.measure
     is_standard = measure in QUANTITIES and measure in setup_of(first.runs).standard
     error = f"${QUANTITIES[measure]}$" if is_standard else no_formula(name_error(measure).replace("_", " "))
     axes.set(xlabel=COSTS[panel.unit], ylabel=error, title=no_formula(panel.title))
-    values = np.concatenate([ends for curve in curves for ends in (curve.low, curve.high)])
+    values = np.concatenate([ends for curve in curves for ends in (curve.low, curve.mean, curve.high)])
     if first.first_error > 0 and (is_standard or not (values <= 0).any()):
         has_own_length = first.record.setting.experiment.steps is not None
         low, high = _range_of_errors(curves, first.first_error, target, has_own_length=has_own_length)
@@ -221,8 +224,8 @@ def _range_of_errors(
     curves: Sequence[Curve], initial: float, target: float | None, *, has_own_length: bool
 ) -> tuple[float, float]:
     """Neither a diverging run nor one that has reached the rounding errors may flatten the others."""
-    values = np.concatenate([ends for curve in curves for ends in (curve.low, curve.high)])
-    passing_peaks = [np.nanmax(curve.high) for curve in curves if curve.mean[-1] < initial]
+    values = np.concatenate([ends for curve in curves for ends in (curve.low, curve.mean, curve.high)])
+    passing_peaks = [np.nanmax([curve.mean, curve.high]) for curve in curves if curve.mean[-1] < initial]
     low, high = values[values > 0].min(), min(np.nanmax(values), max([HIGHEST * initial, *passing_peaks]))
     if target and not has_own_length:
         low = max(low, target / BELOW_TARGET)
