@@ -386,3 +386,15 @@ def test_a_bound_that_passes_without_reaching_the_target_has_its_remedy():
     answers = vr.guarantee(e, over={"lr": [0.5]})
     assert answers.verdict == "passed" and "no time" in words(answers)
     assert "smaller learning rate has a bound that reaches the target" in words(answers)
+
+
+@pytest.mark.parametrize(("of", "x"), [("latex", None), ("plot_errors", "seconds"), ("plot", "network")])
+def test_a_short_caption_keeps_the_warnings_and_leaves_the_rest_to_the_setup(timed, of, x, monkeypatch):
+    options = {"of": of, "bounds": of == "plot_errors"}
+    short = timed.caption(x, setup=False, **options)
+    assert f"{short} {timed.caption(of='setup')}" == timed.caption(x, **options)
+
+    monkeypatch.setattr(setting_caveats, "find_in_task", lambda *_: [Caveat(Kind.DATA, "beware", is_warning=True)])
+    assert timed.caption(x, setup=False, **options) == f"{short} Beware."
+    with pytest.raises(vr.UsageError, match="leave it out"):
+        timed.caption(of="setup", setup=False)

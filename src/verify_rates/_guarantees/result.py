@@ -360,13 +360,19 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         labels: Sequence[str] | Mapping[str, str] | None = None,
         of: str | None = None,
         bounds: bool = False,
+        setup: bool = True,
     ) -> Caption:
         """The caption of an output with these options, as plain text whose ``latex()`` gives it as LaTeX.
 
         ``of`` is "plot", "plot_errors" or "latex".  By default it is "plot".  It is "plot_errors" if ``x`` is a list,
         or if the proofs were left out and ``x`` is no varied quantity.
+
+        With ``setup=False``, a caption only says what is shown, and keeps the warnings.  The task, the values and the
+        network then belong in the paper's text, for which ``of="setup"`` writes a paragraph.
         """
-        return cast("Caption", views._derived("_guarantees", "_CAPTIONS", self, x, labels, of, bool(bounds)))
+        return cast(
+            "Caption", views._derived("_guarantees", "_CAPTIONS", self, x, labels, of, bool(bounds), bool(setup))
+        )
 
     def details(self) -> str:
         """The answer with all its remarks: the task, what was chosen, the time per step, and the theorems."""
