@@ -330,7 +330,7 @@ def test_only_a_measure_of_the_mean_model_is_called_so(measure, is_of_mean):
 
 
 def test_a_small_target_reads_alike_in_the_answer_and_its_captions():
-    answers = vr.guarantee(PLAIN.replace(target=1e-6, steps=4), over={"lr": [0.5, 1]}, prove=False)
+    answers = vr.guarantee(PLAIN.replace(target="0.0001%", steps=4), over={"lr": [0.5, 1]}, prove=False)
     for text in (answers, answers.caption(of="plot"), answers.caption(of="latex")):
         assert "1e-06 of the initial" in words(text)
 
@@ -346,7 +346,11 @@ def test_a_method_with_only_shared_values_does_not_use_its_defaults(monkeypatch)
     ("problem", "details"),
     [
         ("quadratic(zeta2_star=1)", "exact gradients; one Hessian for all workers"),
-        ("quadratic(common=false)", "exact gradients; a different Hessian for each worker"),
+        ("quadratic(common=false)", "exact gradients; the problem's option common=False"),
+        (
+            "quadratic(d=2, zeta2_star=1, sigma2=1, common=false)",
+            "one Hessian for all workers; the problem's option common=False",
+        ),
         ("quadratic(mu=0, radius=100)", "exact gradients; the problem's options mu=0, radius=100"),
         ("quadratic(noise=pareto, tail=3, scale=1)", "the problem's options noise=pareto, tail=3, scale=1"),
         ("logistic(samples=50, sigma2=1, intercept=true)", "the problem's options sigma2=1, intercept=True"),

@@ -39,7 +39,7 @@ SAME_COMPUTE = Caveat(
 SHARED_HESSIAN = Caveat(
     Kind.DATA,
     "the workers share one Hessian, so their drift can cancel in the mean model",
-    "; the problem's option common=false avoids that",
+    "; the problem's option common=false avoids that, if d > 2 and mu < L",
     is_warning=True,
 )
 GIVEN_RATE = Caveat(Kind.GIVEN_RATE, "it keeps its given learning rate, while others are tuned", is_warning=True)

@@ -10,6 +10,7 @@ from verify_rates._experiment.record import FULL_PASS, Experiment
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import counted, either, join_with_and
 from verify_rates.problems.base import Family
+from verify_rates.problems.families.quadratic import Quadratic
 from verify_rates.solvers._data_paths import without_options
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._typeset.captions import equation
@@ -34,7 +35,7 @@ SPLITS = {
     "copies": "copied to each of",
 }
 # The options of a problem that have their own words, or that only say how a file is read.
-WORDED_OPTIONS = {"n", "data", "batch", "standardise", "weights", "common", "sha256", "zero_based"}
+WORDED_OPTIONS = {"n", "data", "batch", "standardise", "weights", "sha256", "zero_based"}
 WORDED_FOR_TABLES = {"lam", "samples", "features", "shards", "alpha"}
 
 
@@ -105,8 +106,6 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
         yield "standardised features"
     if differ_only_by_shifts(problem):
         yield "one Hessian for all workers"
-    elif isinstance(problem, Family) and not getattr(problem, "common", True):
-        yield "a different Hessian for each worker"
     if has_weights(experiment.problem):
         yield "weighted workers"
     if experiment.sampled:
@@ -121,7 +120,9 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
 
 def differ_only_by_shifts(problem: object) -> bool:
     """Whether the workers have the same quadratic around different minimisers."""
-    return isinstance(problem, Family) and bool(getattr(problem, "common", False) and vars(problem)["zeta2_star"])
+    if not (isinstance(problem, Quadratic) and problem.zeta2_star):
+        return False
+    return problem.common or problem.d <= 2 or problem.mu == problem.L  # all share the eigenvectors of L and mu
 
 
 def _name_other_options(problem: object, stated: set[str]) -> Iterable[str]:
