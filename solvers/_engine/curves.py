@@ -66,8 +66,9 @@ class Stop:
     def _next(self, trials: Sequence[Trial]) -> int:
         """The first record at which trials that have reached the pause may stop."""
         known = self.record + 1
-        each = [curves(self.plan, trial.values[:known], trial.sums[:known], 0) for trial in trials]
-        mean = np.mean(each, axis=0)
+        values = np.array([trial.values[:known] for trial in trials])
+        sums = np.array([trial.sums[:known] for trial in trials])
+        mean = np.ascontiguousarray(curves(self.plan, values, sums, 0)).mean(axis=0)
         accuracy = self.plan.until or 0.0
         if self.step == self.plan.steps or not mean[-1] < HOPELESS * max(abs(mean[0]), accuracy):
             return self.record

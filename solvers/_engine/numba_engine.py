@@ -224,6 +224,7 @@ class _Functions(NamedTuple):
     members: dict[str, object]  # of the world; all trials share them
     notes: dict[str, object]  # for the history's settings
     rings: dict[str, int]  # the register of each queue whose items stay in their places
+    needs_twins: bool  # the generators of ``grad_pair``
 
     def may_use(self, operation: int) -> bool:
         """A function that is compiled alone may do what any operation of the machine does."""
@@ -241,6 +242,7 @@ def _functions(plan: Plan) -> _Functions:
     """The machine takes each function whose graphs can be listed.  The others are compiled."""
     translator = Translator(plan)
     reasons: dict[str, str] = {}
+    operations: set[str] = set()
 
     def translated(name: str, graphs: Callable[[], list[Graph]]) -> Block | None:
         try:
@@ -248,6 +250,7 @@ def _functions(plan: Plan) -> _Functions:
         except Exception as error:  # the user's code may fail in any way on a path that no run takes
             reasons[name] = str(error)
             return None
+        operations.update(node.op for graph in listed for node in graph.nodes)
         try:
             return translator.translate(listed)
         except Untraceable as error:
@@ -279,7 +282,7 @@ def _functions(plan: Plan) -> _Functions:
     notes: dict[str, object] = {"from_cache": all(f.stats.cache_hits for f in compiled)}
     if reasons:
         notes["compiled_alone"] = reasons
-    return _Functions(code, members, notes, rings)
+    return _Functions(code, members, notes, rings, needs_twins=bool(reasons) or "grad_pair" in operations)
 
 
 def _counts(plan: Plan) -> np.ndarray:
@@ -326,40 +329,60 @@ def _members_of_stale(reads: Reads | None) -> dict[str, object]:
     }
 
 
-def _job(run: Run, shared: dict[str, object], functions: _Functions) -> Job:
-    w = run.world
-    assert w.twins is not None
-    first, second = w.twins if functions.may_use(machine.WORD) else ([], [])
-    own = {
-        "t": run.t,
-        "end": run.plan.steps,
+class _Common(NamedTuple):
+    """The members that the worlds of all trials share, and their words."""
+
+    members: dict[str, object]
+    words: list[int]
+
+
+def _contiguous(members: dict[str, object]) -> dict[str, object]:
+    return {name: np.ascontiguousarray(one) if isinstance(one, np.ndarray) else one for name, one in members.items()}
+
+
+def _common(plan: Plan, members: dict[str, object]) -> _Common:
+    """Add what a trial has unless it brings its own."""
+    usual = {
+        "end": plan.steps,
         "concludes": 1,
-        "paused_at": run.paused_at,
         "now": 0,
         "exact": 0,
         "which": 0,
+        "sampled": plan.sampled or 0,
+        "first": generator_rows([]),
+        "second": generator_rows([]),
+    }
+    members = _contiguous(members | usual | _members_of_stale(None))
+    return _Common(members, words_of(members))
+
+
+def _job(run: Run, common: _Common, functions: _Functions) -> Job:
+    w = run.world
+    gens = generator_rows([*w.gens, w.shared])
+    own = {
+        "t": run.t,
+        "paused_at": run.paused_at,
         "W": w.W,
         "order": w.order,
         "pushes": w.W if w.pushes is None else w.pushes,
         "early": w.early,
-        "sampled": w.sampled or 0,
         "taking_part": np.zeros(run.plan.n, np.int64),
-        "sampled_at": np.full(1, -1, np.int64),
+        "sampled_at": np.array([-1], np.int64),
         "total": run.total,
         "sent": np.array([w.sent * run.plan.n]),
         "room": room(),
         "used": np.zeros(1, np.int64),
-        "gens": generator_rows(w.gens),
-        "first": generator_rows(first),
-        "second": generator_rows(second),
-        "shared": generator_rows([w.shared]),
+        "gens": gens[:-1],
+        "shared": gens[-1:],
     }
+    if functions.needs_twins:
+        assert w.twins is not None
+        own["first"], own["second"] = map(generator_rows, w.twins)
+    if w.reads:
+        own |= _members_of_stale(w.reads)
     results = {name: getattr(run.out, name) for name in Trial._fields if name != "diverged"}
-    members = {**shared, **functions.code.members(), **own, **_members_of_stale(w.reads), **results}
-    for name, member in members.items():
-        if isinstance(member, np.ndarray):
-            members[name] = np.ascontiguousarray(member)
-    return Job(words_of(members), members, run)
+    own = _contiguous({**functions.code.members(), **own, **results})
+    return Job(np.array(words_of(own, common.words), np.int64), common.members | own, run)
 
 
 def _driven(job: Job) -> None:
@@ -426,16 +449,16 @@ def take_over(
     functions = _functions(replace(plan, measures=dict.fromkeys(plan.measures, distance)) if has_backlog else plan)
     interrupted = np.zeros(1, np.int64)
     interrupt = partial(interrupted.fill, 1)
-    shared = _shared_members(plan, functions, *kernel) | functions.members | {"control": interrupted}
+    common = _common(plan, _shared_members(plan, functions, *kernel) | functions.members | {"control": interrupted})
     notes = {"compile_seconds": time.perf_counter() - began} | functions.notes
     if plan.until is not None:
-        all_jobs = [_job(run, shared, functions) for run in runs]
+        all_jobs = [_job(run, common, functions) for run in runs]
         ended = _until_they_stop(all_jobs, stop or Stop(plan), jobs, progress, interrupt)
         return [_finished(job, functions.rings).first_records(len(ended.records)) for job in all_jobs], notes
     words: dict[Run, np.ndarray] = {}
 
     def finish(run: Run) -> Trial:
-        job = _job(run, shared, functions)  # only the trials that are running hold spare memory
+        job = _job(run, common, functions)  # only the trials that are running hold spare memory
         words[run] = job.words
         return (_finished_with_backlog if has_backlog else _finished)(job, functions.rings)
 

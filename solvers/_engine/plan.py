@@ -14,10 +14,12 @@ import itertools
 import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from functools import cached_property
+from functools import cached_property, lru_cache
 from typing import NamedTuple, cast, get_type_hints
 
 import numpy as np
+from numpy.random.bit_generator import ISpawnableSeedSequence
+from numpy.typing import DTypeLike
 
 from verify_rates.solvers._engine.staleness import Ages
 from verify_rates.solvers._losses import LOSSES
@@ -31,6 +33,7 @@ from verify_rates.solvers.words import Kind
 
 LINE = 8  # floats in a cache line
 SHORTEST_RING = 16  # items of a shorter queue are moved in every step, which takes less than to look at the method
+_KEPT_STREAMS = 2**14  # first states of generators; a search runs the same seeds again and again
 _DELAY_DRAWS = 13  # a third number in the seed keeps the delays independent of all other draws
 
 Seed = tuple[int, int]  # the number that all trials share, and the trial's own
@@ -197,20 +200,22 @@ class Plan:
     def size(self) -> int:
         return sum(map(math.prod, self.shapes.values()))
 
+    @cached_property
+    def _spans(self) -> dict[str, slice]:
+        """Where each field lies in a concatenated state."""
+        bounds = itertools.accumulate(map(math.prod, self.shapes.values()), initial=0)
+        return dict(zip(self.shapes, itertools.starmap(slice, itertools.pairwise(bounds)), strict=True))
+
     def split(self, flat: np.ndarray) -> dict[str, np.ndarray]:
         """The fields of concatenated states, (..., size)."""
-        ends = itertools.accumulate(map(math.prod, self.shapes.values()))
-        parts = np.split(flat, list(ends)[:-1], axis=-1)
-        return {
-            name: part.reshape(flat.shape[:-1] + shape)
-            for (name, shape), part in zip(self.shapes.items(), parts, strict=True)
-        }
+        leading = flat.shape[:-1]
+        return {name: flat[..., span].reshape(leading + self.shapes[name]) for name, span in self._spans.items()}
 
     def start(self) -> np.ndarray:
         """The first state, concatenated.  The largest field begins at a cache line, which makes its loops faster."""
         memory = np.zeros(self.size + LINE)
-        largest = max(self.split(memory[: self.size]).values(), key=np.size)
-        shift = floats_to_next_line(largest)
+        largest = max(self._spans.values(), key=lambda span: span.stop - span.start)
+        shift = floats_to_next_line(memory[largest])
         flat = memory[shift : shift + self.size]
         for name, field in self.split(flat).items():
             if name in self.method.start:
@@ -246,8 +251,31 @@ def floats_to_next_line(array: np.ndarray) -> int:
 
 def generators(n: int, seed: int, trial: int) -> tuple[Generators, np.random.Generator]:
     """One generator for each worker, and a shared one."""
-    *workers, shared = np.random.SeedSequence((seed, trial)).spawn(n + 1)
-    return [np.random.default_rng(sequence) for sequence in workers], np.random.default_rng(shared)
+    *workers, shared = (np.random.Generator(np.random.PCG64(_Stream((seed, trial), k))) for k in range(n + 1))
+    return workers, shared
+
+
+class _Stream(ISpawnableSeedSequence):
+    """It stands for ``SeedSequence(seed).spawn(...)[k]``, whose hashing takes most of the time of a new generator."""
+
+    def __init__(self, seed: Seed, k: int) -> None:
+        self._seed = seed
+        self._k = k
+
+    @cached_property
+    def _sequence(self) -> np.random.SeedSequence:
+        return np.random.SeedSequence(self._seed, spawn_key=(self._k,))
+
+    def generate_state(self, n_words: int, dtype: DTypeLike = np.uint32) -> np.ndarray:
+        return _first_state(self._seed, self._k, n_words, dtype).copy()
+
+    def spawn(self, n_children: int) -> list[np.random.SeedSequence]:  # type: ignore[override]  # no _Streams
+        return self._sequence.spawn(n_children)
+
+
+@lru_cache(maxsize=_KEPT_STREAMS)
+def _first_state(seed: Seed, k: int, words: int, dtype: type[np.uint32 | np.uint64]) -> np.ndarray:
+    return np.random.SeedSequence(seed, spawn_key=(k,)).generate_state(words, dtype)
 
 
 def twins(gens: Generators) -> tuple[Generators, Generators]:

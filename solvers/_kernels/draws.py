@@ -25,16 +25,20 @@ from verify_rates.solvers._kernels.simd_vectors import LANES, WORD, WORDS, at, a
 _WORDS = (
     9  # of Numba's model of a generator: parent, state address, state, three functions, bit generator; owner, parent
 )
+_in_capsule = ctypes.PYFUNCTYPE(ctypes.c_void_p, ctypes.py_object, ctypes.c_char_p)(
+    ("PyCapsule_GetPointer", ctypes.pythonapi)
+)
 
 
 def generator_rows(gens):
     """NumPy's generators as an (n, 9) array for :func:`generator`.  The caller must keep the generators alive."""
-    rows = np.zeros((len(gens), _WORDS), np.int64)
-    for row, gen in zip(rows, gens, strict=True):
-        state = gen.bit_generator.ctypes.state_address
+    rows = []
+    for gen in gens:
+        # NumPy's ``ctypes`` attribute has the same address, but takes longer to make than the generator.
+        state = ctypes.c_void_p.from_address(_in_capsule(gen.bit_generator.capsule, b"BitGenerator")).value
         native, calls = _interface(type(gen.bit_generator))
-        row[1:6] = state if native else 0, state, *calls
-    return rows
+        rows.append((0, state if native else 0, state, *calls, 0, 0, 0))
+    return np.array(rows, np.int64).reshape(len(gens), _WORDS)
 
 
 @cache

@@ -10,7 +10,7 @@ The rest are cheap views and copies of arrays, and calls of compiled functions b
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, cast
 
@@ -128,19 +128,23 @@ def world_at(context, words):
     return WORLD(words), lambda c, builder, sig, args: c.make_array(sig.args[0])(c, builder, args[0]).data
 
 
-def words_of(members: dict[str, object]) -> np.ndarray:
-    """The memory of a world.  What it points to must live as long as it is used."""
-    words: list[Any] = []
-    for name, kind in MEMBERS.items():
-        values = cast(tuple[object, ...], members[name]) if kind is DATA else (members[name],)
-        for value in values:
-            if isinstance(
-                value, np.ndarray
-            ):  # Numba's model: owner, parent, size, size of an item, data, shape, strides
-                words += [0, 0, value.size, value.itemsize, value.ctypes.data, *value.shape, *value.strides]
+def words_of(members: Mapping[str, object], others: Sequence[int] = ()) -> list[int]:
+    """The memory of a world.  What it points to must live as long as it is used.
+
+    ``others`` is such a memory with the members that are not given, since many worlds share them.
+    """
+    words = list(others) or [0] * sum(map(_size, MEMBERS.values()))
+    for name, member in members.items():
+        kind, place = MEMBERS[name], PLACES[name]
+        for value in cast(tuple[object, ...], member) if kind is DATA else (member,):
+            if isinstance(value, np.ndarray):
+                # Numba's model: owner, parent, size, size of an item, data, shape, strides
+                own = [0, 0, value.size, value.itemsize, value.ctypes.data, *value.shape, *value.strides]
             else:
-                words.append(np.float64(cast(float, value)).view(np.int64) if kind is types.float64 else value)
-    return np.array(words, np.int64)
+                own = [np.float64(cast(float, value)).view(np.int64) if kind is types.float64 else value]
+            words[place : place + len(own)] = own
+            place += len(own)
+    return words
 
 
 # --- arrays without Numba's own reshape and assignment, which compile for a third of a second each --------------------
