@@ -88,6 +88,24 @@ def joined(parts: Mapping[str, Samples]) -> Samples:
     )
 
 
+def with_renamed_columns(parts: Mapping[str, Samples]) -> dict[str, Samples]:
+    """Give the parts the first one's names of columns, where only the names differ and no shared name has moved.
+
+    In a pair (X, y), a column's position tells what it is, as in scikit-learn.
+    """
+    (first_source, first), *others = parts.items()
+    renamed = dict(parts)
+    for source, part in others:
+        if len(part.columns) != len(first.columns):
+            continue
+        differing = [(own, usual) for own, usual in zip(part.columns, first.columns, strict=True) if own != usual]
+        if differing and not any(own in first.columns or usual in part.columns for own, usual in differing):
+            own, usual = differing[0]
+            doubt = f"the columns of {source} are matched by position, so {own!r} counts as {usual!r} of {first_source}"
+            renamed[source] = part._replace(columns=first.columns, account=part.account.warning(doubt))
+    return renamed
+
+
 def _joined_words(parts: Mapping[str, Samples]) -> tuple[Words, ...]:
     """The columns of words, with the cells of all parts.  They keep the order of the first part."""
     (first_source, first), *others = parts.items()

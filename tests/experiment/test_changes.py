@@ -153,7 +153,6 @@ def test_the_kinds_of_values(name, values, typed):
         ({"method": ["scaffnew", "gd"], "p": [0.1]}, "unknown setting"),
         ({"method": ["slowmo", "gd"], "alpha": [0.1]}, "problem.alpha"),
         ({"method": ["gd", ("gd", {"lam": 1})]}, "all methods share"),
-        ({"network": [{"latency": 1}], "latency": [1, 2]}, "give it once"),
         ({"network": ["LAN"]}, "a network is a dict"),
         ({"problem": ["f: ridge + h: l1(lam=1)"], "lam": [1]}, "that of f or of h"),
     ],

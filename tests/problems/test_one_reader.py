@@ -53,9 +53,19 @@ def test_a_pair_is_warned_of_a_label_among_its_features_and_of_shuffled_rows():
     assert "y.loc[X.index]" in get_data((table[["age"]], table["y"][::-1])).warnings()[0]
 
 
+def test_pairs_whose_columns_have_other_names_are_matched_by_position():
+    X, y = pd.DataFrame(np.eye(4)[:, :3], columns=["a", "b", "c"]), [0, 1, 0, 1]
+    data = get_data([(X, y), (X.rename(columns={"b": "B"}), y)])
+    assert np.array_equal(data.A.toarray(), np.vstack([X, X]))
+    assert "'B' counts as 'b' of client 0" in data.warnings()[0]
+    with pytest.raises(vr.UsageError, match="has the column"):  # c has moved, so positions tell nothing
+        get_data([(X, y), (X.set_axis(["a", "c", "d"], axis=1), y)])
+
+
 @pytest.mark.slow
-def test_a_sweep_on_raw_columns_is_refused_with_the_options_that_standardise_them():
+def test_a_sweep_on_raw_columns_warns_once_and_is_answered(caplog):
     X = np.random.default_rng(0).normal(size=(40, 3)) * [1, 1, 1000]
-    e = vr.Experiment("local_sgd", data=(X, X[:, 0] > 0), workers=2)
-    with pytest.raises(vr.UsageError, match=r"feature 3 .* standardise=true, intercept=true"):
-        vr.guarantee(e, over={"H": [1, 4]})
+    e = vr.Experiment("local_sgd", data=(X, X[:, 2] > 0), workers=2, target="50%")
+    rows = vr.guarantee(e, over={"H": [1, 4]}, prove=False).to_frame()
+    assert np.isfinite(rows.tuned_steps).all()
+    assert "standardise=true, intercept=true" in caplog.text and caplog.text.count("tuning may take minutes") == 1

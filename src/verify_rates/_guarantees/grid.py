@@ -9,7 +9,8 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from verify_rates._arguments.spellings import has_values, joined, split_method
+from verify_rates._arguments.spellings import has_values, split_method
+from verify_rates._experiment.network_changes import changed_network
 from verify_rates._experiment.problem_changes import PREFIX, option_names
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.varied_values import AMOUNTS as AMOUNTS
@@ -17,6 +18,7 @@ from verify_rates._experiment.varied_values import format_amount as format_amoun
 from verify_rates._experiment.varied_values import former_label, labelled_values, name_of, split_pair
 from verify_rates._pricing.axes import READERS
 from verify_rates._pricing.run_seconds import NETWORK_OPTIONS
+from verify_rates._support.ignored_warning import warn_of_ignored
 from verify_rates.errors import UsageError
 from verify_rates.solvers._hyper.learning_rate import with_gamma
 
@@ -113,20 +115,24 @@ def _vary_runs(experiment: Experiment, changes: dict[str, object]) -> tuple[Expe
     own: Mapping[str, object] = {}
     if isinstance(pair := changes.get("method"), tuple):
         method, own = split_pair(pair)
-        changes = joined(own, changes) | {"method": method}
+        _warn_of_overridden(own, changes, "a varied method")
+        changes = {**own, **changes, "method": method}
     varied = experiment.replace(**changes)
-    for name in (name for name in own if _is_of_problem(name, varied)):
+    if name := next((name for name in own if _is_of_problem(name, varied)), None):
         raise UsageError(f"{name} belongs to the problem, which all methods share; vary it as a quantity of its own.")
     return varied, _inherited(experiment, varied, changes) if "method" in changes else ()
 
 
 def _vary_network(experiment: Experiment, changes: dict[str, object]) -> Experiment:
-    """A varied network keeps the experiment's options that it does not name, such as the model's size."""
     if isinstance(network := changes.get("network"), Mapping):
-        changes = changes | {"network": {**(experiment.network or {}), **network}}
-        for name in sorted(network.keys() & changes.keys()):
-            raise UsageError(f"{name} is both varied and a part of the varied networks; give it once.")
+        _warn_of_overridden(network, changes, "a varied network")
+        changes = changes | {"network": changed_network(experiment.network or {}, network)}
     return experiment.replace(**changes) if changes else experiment
+
+
+def _warn_of_overridden(own: Mapping[str, object], changes: Mapping[str, object], owner: str) -> None:
+    for name in sorted(own.keys() & changes.keys()):
+        warn_of_ignored(f"the {name} of {owner} has no effect, since {name} is also varied on its own")
 
 
 def _is_of_problem(name: str, experiment: Experiment) -> bool:
