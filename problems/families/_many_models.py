@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 ROWS_AT_ONCE = 512  # their margins at 64 points stay in the cache
 ENTRIES_A_COLUMN = 4  # of a block at least, since it also takes a pass over all columns
 SMALL_LOSS = 0.02  # below this mean, rounding 1 + exp(.) would cost digits
+MANY_ROWS = 256  # of one step, from which SciPy's products repay its overhead
 
 OfMargins = Callable[[np.ndarray, np.ndarray], np.ndarray]  # of the margins z = a'x and the targets y
 
@@ -79,13 +80,27 @@ def sparse_batch_gradients(
 ) -> np.ndarray:
     """Return the gradients of the mean losses of the batches, (n, seeds, batch), at the points (1 or n, seeds, d)."""
     drawn, batch = rows.ravel(), rows.shape[2]
-    # SciPy's A[drawn] takes longer than all the rest.
+    shape = (*rows.shape[:2], A.shape[1])
+    if len(drawn) >= MANY_ROWS:
+        wide = _side_by_side(A[drawn], batch)
+        margins = wide @ np.broadcast_to(points, shape).ravel()
+        return (wide.T @ (slopes(margins, y[drawn]) / batch)).reshape(shape)
+    # For few rows, SciPy's A[drawn] takes longer than all the rest.
     lengths = A.indptr[drawn + 1] - A.indptr[drawn]
     sample = np.repeat(np.arange(len(drawn)), lengths)
     entries = np.arange(len(sample)) + np.repeat(A.indptr[drawn + 1] - np.cumsum(lengths), lengths)
     values, places = A.data[entries], A.indices[entries] + A.shape[1] * (sample // batch)
 
     margins = np.bincount(sample, values * points.take(places % points.size), len(drawn))
-    gradients = np.zeros((*rows.shape[:2], A.shape[1]))
+    gradients = np.zeros(shape)
     np.add.at(gradients.reshape(-1), places, values * (slopes(margins, y[drawn]) / batch)[sample])
     return gradients
+
+
+def _side_by_side(samples: csr_array, batch: int) -> csr_array:
+    """Give each batch of successive rows its own columns, so that one product serves all batches."""
+    height, d = samples.shape
+    width = height // batch * d
+    shifts = np.arange(0, width, d, dtype=np.result_type(samples.indices, np.min_scalar_type(-width)))
+    columns = samples.indices + np.repeat(shifts, np.diff(samples.indptr[::batch]))
+    return type(samples)((samples.data, columns, samples.indptr), shape=(height, width))

@@ -7,7 +7,7 @@ records, and writes their errors into the trials later.  No step reads an error,
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from types import ModuleType, SimpleNamespace
 from typing import Protocol, cast
 
@@ -24,6 +24,8 @@ POINTS_AT_ONCE = 64
 FEWEST_POINTS = 6  # that gain from one pass
 ENTRIES_AT_ONCE = 2**20  # of these points together
 LARGE_DATA = 2**17  # entries; smaller data lie in the processor's cache anyway
+
+Waiting = tuple[np.ndarray, np.ndarray]  # a model, and the place for its measures
 
 
 class LinearModel(Protocol):
@@ -44,7 +46,7 @@ class LinearModel(Protocol):
 
     def _rows_of(self, draws: np.ndarray) -> np.ndarray: ...
 
-    def _sampled_for_seeds(self, x: np.ndarray, rows: np.ndarray) -> np.ndarray: ...
+    def _sampled_for_seeds(self, x: np.ndarray, rows: np.ndarray, *, is_sparse: bool) -> np.ndarray: ...
 
     def _slopes(self, z: np.ndarray, y: np.ndarray, xp: ModuleType) -> np.ndarray: ...
 
@@ -59,12 +61,17 @@ def linear_model(plan: Plan) -> LinearModel | None:
     return cast(LinearModel, plan.problem) if are_plain and not (plan.track or plan.running) else None
 
 
-def beats_kernels(plan: Plan) -> bool:
-    """Whether compiled code should leave its measures to a backlog.  ``until`` needs them too often for that."""
+def points_at_once(plan: Plan) -> int:
+    """How many models one pass measures."""
+    return max(1, min(POINTS_AT_ONCE, ENTRIES_AT_ONCE // plan.d))
+
+
+def beats_kernels(plan: Plan, seeds: int) -> bool:
+    """Whether compiled code should leave the measures of so many seeds to a backlog."""
     problem = linear_model(plan)
-    if problem is None or plan.until is not None or list(plan.measures.values()) == [distance]:
+    if problem is None or list(plan.measures.values()) == [distance]:
         return False
-    points = min(len(plan.records), ENTRIES_AT_ONCE // plan.d)
+    points = min(seeds * len(plan.records), points_at_once(plan))
     return points >= POINTS_AT_ONCE // 4 and problem.A.size >= LARGE_DATA and not problem._as_bits
 
 
@@ -82,7 +89,7 @@ class Backlog:
         """Have the measures of this model written into ``place``, at the next ``flush`` or sooner."""
         self.models.append(model.copy())
         self.places.append(place)
-        if len(self.models) >= min(POINTS_AT_ONCE, ENTRIES_AT_ONCE // self.plan.d):
+        if len(self.models) >= points_at_once(self.plan):
             self.flush()
 
     @np.errstate(all="ignore")
@@ -105,6 +112,14 @@ class Backlog:
         if function is grad_norm:
             return np.sum(problem._mean_grads_at(points) ** 2, axis=1)
         return problem._values_at(points) - (0.0 if function is loss else self.plan.problem.constants.f_star[0])
+
+
+def measure_all(plan: Plan, world: ArrayWorld, models: Iterable[Waiting]) -> None:
+    """Write the measures of these models into their places."""
+    backlog = Backlog(plan, world)
+    for model, place in models:
+        backlog.add(model, place)
+    backlog.flush()
 
 
 @np.errstate(all="ignore")

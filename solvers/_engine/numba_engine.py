@@ -13,11 +13,12 @@ these, so they need no compiling.  Numba compiles the others.
 
 from __future__ import annotations
 
+import itertools
 import math
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import NamedTuple, cast
 
@@ -29,7 +30,7 @@ from numba.core.typing import Signature
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.arrays import Run
-from verify_rates.solvers._engine.batched_measures import Backlog, beats_kernels, summarise
+from verify_rates.solvers._engine.batched_measures import Waiting, beats_kernels, measure_all, points_at_once, summarise
 from verify_rates.solvers._engine.compiler import machine
 from verify_rates.solvers._engine.compiler.assembler import Code, assemble
 from verify_rates.solvers._engine.compiler.instructions import Block, Translator
@@ -37,7 +38,7 @@ from verify_rates.solvers._engine.compiler.untraced_steps import compiled_measur
 from verify_rates.solvers._engine.curves import Stop
 from verify_rates.solvers._engine.plan import Measure, Plan, Progress, Seed, Trial
 from verify_rates.solvers._engine.staleness import Reads
-from verify_rates.solvers._engine.threads import _in_pool, before_the_end, in_groups, in_threads
+from verify_rates.solvers._engine.threads import Task, _in_pool, before_the_end, in_groups, in_threads
 from verify_rates.solvers._kernels.draws import generator, generator_rows
 from verify_rates.solvers._kernels.kernel_cache import kept
 from verify_rates.solvers._kernels.world import (
@@ -75,6 +76,7 @@ AT_END = PLACES["end"]
 AT_CONCLUDES = PLACES["concludes"]
 AT_PAUSE = PLACES["paused_at"]
 
+_WAITING_ENTRIES = 2**23  # of the models that wait for their measures, unless one record of all seeds has more
 _TRACKS = ("mean", "best", "average")  # the order of ``w.every``
 _MEAN, _BEST, _AVERAGE = range(3)
 _LOSS_DETAILS: dict[Measure, int] = {loss: machine._LOSS, held_out_loss: machine._HELD_OUT_LOSS}
@@ -403,26 +405,48 @@ def _finished(job: Job, rings: dict[str, int]) -> Trial:
     return job.run.out
 
 
-@np.errstate(all="ignore")
-def _finished_with_backlog(job: Job, rings: dict[str, int]) -> Trial:
-    """Pause at each record to take its model.  The true measures replace the stand-ins that the driver has recorded."""
-    run, plan = job.run, job.run.plan
-    backlog = Backlog(plan, run.world)
-    x = plan.split(run.out.final)["x"]
+def _to_record(job: Job, record: int) -> None:
+    job.words[AT_END] = job.run.plan.records[record]
     job.words[AT_CONCLUDES] = 0
-    for record in range(int(np.searchsorted(plan.records, run.t)), len(plan.records)):
-        job.words[AT_END] = plan.records[record]
-        _driven(job)
+    _driven(job)
+
+
+def _models_at(job: Job, records: range) -> Iterator[Waiting]:
+    """Pause at each record to take its model.  The true measures replace the stand-ins that the driver has recorded."""
+    run = job.run
+    x = run.plan.split(run.out.final)["x"]
+    for record in records:
+        _to_record(job, record)
         if run.out.diverged or cast(np.ndarray, job.members["control"])[0]:
-            break
-        backlog.add(run.world.consensus(x), run.out.values[record])
-    job.words[AT_CONCLUDES] = 1
-    trial = _finished(job, rings)
-    if not trial.diverged:
-        backlog.add(run.world.consensus(plan.split(run.total)["x"]), trial.at_average)
-    backlog.flush()
-    summarise(trial)
-    return trial
+            return
+        with np.errstate(all="ignore"):
+            model = run.world.consensus(x).copy()
+        yield model, run.out.values[record]
+
+
+@np.errstate(all="ignore")
+def _average(job: Job) -> list[Waiting]:
+    """The average model of a finished job, unless it has diverged."""
+    run = job.run
+    return [] if run.out.diverged else [(run.world.consensus(run.plan.split(run.total)["x"]), run.out.at_average)]
+
+
+def _first_open_record(run: Run) -> int:
+    return int(np.searchsorted(run.plan.records, run.t))
+
+
+def _finished_with_backlog(job: Job, rings: dict[str, int]) -> Trial:
+    run = job.run
+
+    def all_models() -> Iterator[Waiting]:
+        yield from _models_at(job, range(_first_open_record(run), len(run.plan.records)))
+        job.words[AT_CONCLUDES] = 1
+        _finished(job, rings)
+        yield from _average(job)
+
+    measure_all(run.plan, run.world, all_models())
+    summarise(run.out)
+    return run.out
 
 
 def run_trials(
@@ -444,17 +468,19 @@ def take_over(
     if progress:
         progress(0.0)
     kernel = plan.problem.compiled()  # it may refuse, and then the machine need not be loaded
-    has_backlog = beats_kernels(plan)
+    has_backlog = beats_kernels(plan, len(runs))
     # The distance reads no data, so it is a cheap stand-in.
     functions = _functions(replace(plan, measures=dict.fromkeys(plan.measures, distance)) if has_backlog else plan)
     interrupted = np.zeros(1, np.int64)
     interrupt = partial(interrupted.fill, 1)
     common = _common(plan, _shared_members(plan, functions, *kernel) | functions.members | {"control": interrupted})
     notes = {"compile_seconds": time.perf_counter() - began} | functions.notes
-    if plan.until is not None:
+    if plan.until is not None or (has_backlog and len(plan.records) < points_at_once(plan) // 2):
         all_jobs = [_job(run, common, functions) for run in runs]
-        ended = _until_they_stop(all_jobs, stop or Stop(plan), jobs, progress, interrupt)
-        return [_finished(job, functions.rings).first_records(len(ended.records)) for job in all_jobs], notes
+        groups = in_groups(all_jobs, jobs)
+        with ThreadPoolExecutor(len(groups)) as pool:
+            together = _Together(all_jobs, groups, pool, has_backlog, before_the_end(progress), interrupt)
+            return together.finish(stop or Stop(plan), functions.rings), notes
     words: dict[Run, np.ndarray] = {}
 
     def finish(run: Run) -> Trial:
@@ -470,28 +496,69 @@ def take_over(
     return trials, notes
 
 
-def _until_they_stop(
-    all_jobs: list[Job], stop: Stop, threads: int | None, progress: Progress, interrupt: Callable[[], None]
-) -> Plan:
-    """Drive the jobs from pause to pause, and let them end at the last one.  Returns the plan of that length."""
-    groups = in_groups(all_jobs, threads)
-    report = before_the_end(progress)
+@dataclass
+class _Together:
+    """Jobs that pause together, since their mean decides when they stop, or since one pass measures them all."""
 
-    def to_the_pause(group: Sequence[Job]) -> None:
+    jobs: list[Job]
+    groups: list[Sequence[Job]]  # one for each thread
+    pool: ThreadPoolExecutor
+    has_backlog: bool
+    report: Callable[[float], None]
+    interrupt: Callable[[], None]
+
+    def finish(self, stop: Stop, rings: dict[str, int]) -> list[Trial]:
+        """Drive the jobs from pause to pause, and let them end at the last one."""
+        plan, runs = stop.plan, [job.run for job in self.jobs]
+        first = max(map(_first_open_record, runs))  # a run that has diverged stays behind
+        for pause in [plan.steps] if plan.until is None else stop.pauses(runs):
+            last = int(np.searchsorted(plan.records, pause))
+            self._advance(range(first, last + 1))
+            self.report(self._share())
+            first = last + 1
+        ended = plan.ended_at(pause)
+        counts = _counts(ended)
+        for job in self.jobs:
+            cast(np.ndarray, job.members["counts"])[:] = counts
+            job.words[AT_CONCLUDES] = 1
+        trials = [_finished(job, rings).first_records(len(ended.records)) for job in self.jobs]
+        if self.has_backlog:
+            self._measure([waiting for job in self.jobs for waiting in _average(job)])
+            for trial in trials:
+                summarise(trial)
+        return trials
+
+    def _advance(self, records: range) -> None:
+        if not self.has_backlog:
+            self._in_threads(partial(self._drive, records[-1]), self.groups)
+            return
+        at_once = max(1, _WAITING_ENTRIES // (len(self.jobs) * self.jobs[0].run.plan.d))
+        for first in range(0, len(records), at_once):
+            models: dict[Run, list[Waiting]] = {job.run: [] for job in self.jobs}
+            self._in_threads(partial(self._collect, records[first : first + at_once], models), self.groups)
+            self._measure(list(itertools.chain.from_iterable(models.values())))
+
+    @staticmethod
+    def _drive(record: int, group: Sequence[Job]) -> None:
         for job in group:
-            job.words[AT_END] = stop.step
-            job.words[AT_CONCLUDES] = 0
-            _driven(job)
+            _to_record(job, record)
 
-    def share(group: Sequence[Job]) -> float:
-        return max(1, int(group[-1].words[AT_STEP])) / stop.plan.steps
+    @staticmethod
+    def _collect(records: range, models: dict[Run, list[Waiting]], group: Sequence[Job]) -> None:
+        for job in group:
+            models[job.run] += _models_at(job, records)
 
-    with ThreadPoolExecutor(len(groups)) as pool:
-        for _ in stop.pauses([job.run for job in all_jobs]):
-            _in_pool(pool, to_the_pause, groups, report, share=share, stop=interrupt)
-            report(share(all_jobs))
-    ended = stop.plan.ended_at(stop.step)
-    for job in all_jobs:
-        cast(np.ndarray, job.members["counts"])[:] = _counts(ended)
-        job.words[AT_CONCLUDES] = 1
-    return ended
+    def _measure(self, models: list[Waiting]) -> None:
+        """The passes follow the order of the seeds, so that no bit depends on the threads."""
+        run = self.jobs[0].run
+        count = math.ceil(len(models) / points_at_once(run.plan))
+        passes = [models[first::count] for first in range(count)]
+        # A measure switches its world to exact gradients and back, so each pass has its own.
+        self._in_threads(lambda some: measure_all(run.plan, replace(run.world), some), passes)
+
+    def _in_threads(self, work: Callable[[Task], None], tasks: Sequence[Task]) -> None:
+        _in_pool(self.pool, work, tasks, self.report, share=lambda _: self._share(), stop=self.interrupt)
+
+    def _share(self) -> float:
+        last = self.jobs[-1]
+        return max(1, int(last.words[AT_STEP])) / last.run.plan.steps

@@ -8,7 +8,7 @@ from scipy import sparse
 from test_engines import hyper_of
 
 from verify_rates.problems import get_problem
-from verify_rates.problems.families import glm
+from verify_rates.problems.families import _many_models, glm
 from verify_rates.solvers._engine import all_seeds, batched_measures, engine_choice
 from verify_rates.solvers._engine.run import make_plan, simulate
 from verify_rates.solvers.method import get_method
@@ -116,10 +116,49 @@ def test_tiny_and_huge_losses_keep_their_digits():
 @pytest.mark.slow
 @pytest.mark.parametrize("engine", ["numba", "auto"])
 @pytest.mark.parametrize(("name", "hyper"), [("scaffold", {}), ("delayed_sgd", {"tau": 16})])
-def test_compiled_code_leaves_its_measures_to_one_pass(both_ways, monkeypatch, engine, name, hyper):
+@pytest.mark.parametrize("options", [{"every": 2}, {"every": 20}, {"every": 2, "until": 0.3, "x0": np.ones(12)}])
+def test_compiled_code_leaves_its_measures_to_one_pass(both_ways, monkeypatch, engine, name, hyper, options):
     monkeypatch.setattr(engine_choice, "SHORT_RUN_SECONDS", 0)
     monkeypatch.setattr(engine_choice, "HEAD_START_SECONDS", 0.003)
     monkeypatch.setattr(glm.DataProblem, "compiled_value", None)
-    fast, plain = both_ways(name, problem(), hyper, engine, steps=141, every=2)
+    fast, plain = both_ways(name, problem(), hyper, engine, steps=141, **options)
     assert fast.settings["engine"] == "numba"
     assert_same(fast, plain, rtol_of_states=1e-9)
+
+
+@pytest.mark.slow
+def test_one_pass_serves_all_seeds_until_they_stop(monkeypatch):
+    monkeypatch.setattr(batched_measures, "LARGE_DATA", 0)
+    passes, values_at = [], glm.DataProblem._values_at
+    monkeypatch.setattr(glm.DataProblem, "_values_at", lambda f, X: passes.append(len(X)) or values_at(f, X))
+    options = {"steps": 999, "every": 10, "seeds": 20, "until": 0.2, "x0": np.ones(12)}
+    one, three = (simulate("gd", problem(), {"gamma": 0.2}, jobs=jobs, **options) for jobs in (1, 3))
+    assert 32 < one.steps[-1] < 999
+    assert sum(passes) == 2 * 20 * (len(one.steps) + 1)  # each record and the average, once
+    assert min(passes) >= 20
+    np.testing.assert_array_equal(one.values["function_gap"], three.values["function_gap"])
+
+
+@pytest.mark.slow
+def test_seeds_that_pause_together_overflow_by_themselves(monkeypatch):
+    options = {"steps": 144, "every": 1, "seeds": 4, "measures": ["distance", "loss"]}
+    plain = simulate("gd", problem("ridge"), {"gamma": 1e3}, **options)
+    monkeypatch.setattr(batched_measures, "LARGE_DATA", 0)
+    monkeypatch.setattr(batched_measures, "POINTS_AT_ONCE", 512)
+    fast = simulate("gd", problem("ridge"), {"gamma": 1e3}, **options)
+    assert len(set(np.isnan(plain.values["distance"]).sum(axis=1))) > 1
+    np.testing.assert_array_equal(fast.diverged, plain.diverged)
+    np.testing.assert_allclose(fast.values["distance"], plain.values["distance"], rtol=ROUNDING)
+
+
+@pytest.mark.parametrize("many_rows", [0, 1000])
+def test_large_batches_of_thin_data_stay_sparse(both_ways, monkeypatch, many_rows):
+    monkeypatch.setattr(all_seeds, "JOINED_ENTRIES", 1200)
+    monkeypatch.setattr(_many_models, "MANY_ROWS", many_rows)
+    A = sparse.random_array((60, 100), density=0.02, rng=np.random.default_rng(0), format="csr")
+    task = get_problem("logistic", data=(A, np.arange(60) % 2), n=3, batch=2, lam=0.1)
+    for name in ("gd", "local_sgd"):  # at a shared point, and at the workers' own
+        plan = make_plan(name, task, hyper_of(get_method(name)), 9, measures=MEASURES)
+        assert all_seeds.layout_of(plan, 3, keeps_bits=False).is_sparse
+        assert not all_seeds.layout_of(plan, 3).is_sparse
+        assert_same(*both_ways(name, task, engine="auto"), rtol_of_states=ROUNDING)
