@@ -7,7 +7,7 @@ import numpy as np
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._data.datasets import Dataset, get_data
-from verify_rates.problems._rounding import gram_norm
+from verify_rates.problems._spectra import gram_norm
 from verify_rates.solvers._worker_weights import Weights
 from verify_rates.solvers.oracle import Oracle
 

@@ -26,7 +26,7 @@ def fingerprint_of(problem: Oracle) -> str | None:
         for part in _parts(problem):
             if isinstance(part, np.ndarray):
                 digest.update(f"{part.dtype} {part.shape}".encode())
-                digest.update(part.tobytes())
+                digest.update(part.ravel().data)
             else:
                 digest.update(f"{part!r}\0".encode())
     except _Opaque:

@@ -11,7 +11,8 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.problems._rounding import U, gamma, gram_norm, up
+from verify_rates.problems._rounding import U, gamma, up
+from verify_rates.problems._spectra import gram_norm
 from verify_rates.problems.base import ADDITIVE, Kernels, host, number
 from verify_rates.problems.families.quadratic import _on_sphere
 from verify_rates.problems.local import Curvature, LocallySmooth, squares_up

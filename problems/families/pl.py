@@ -12,7 +12,8 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.problems._rounding import down, gram, largest_eigenvalue, smallest_eigenvalue, up
+from verify_rates.problems._rounding import down, up
+from verify_rates.problems._spectra import gram, largest_eigenvalue, smallest_eigenvalue
 from verify_rates.problems.base import Family, Kernels, host, number, truth
 from verify_rates.problems.families.quadratic import _balanced, _on_sphere, _rotation
 from verify_rates.solvers.oracle import Constants

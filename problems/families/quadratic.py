@@ -12,7 +12,8 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.problems._rounding import U, largest_eigenvalue, smallest_eigenvalue
+from verify_rates.problems._rounding import U
+from verify_rates.problems._spectra import largest_eigenvalue, smallest_eigenvalue
 from verify_rates.problems.base import Family, Kernels, host, number, truth
 from verify_rates.solvers.oracle import Constants
 
@@ -30,7 +31,7 @@ class Quadratic(Family):
 
     Guarantee: with ``rotate=False`` the Hessians are diagonal and the constants exact; otherwise the spectrum is moved
     inwards by the rounding errors, which the constructor checks by a proof
-    (:func:`~verify_rates.problems._rounding.smallest_eigenvalue`), so L and mu are valid as declared and attained to
+    (:func:`~verify_rates.problems._spectra.smallest_eigenvalue`), so L and mu are valid as declared and attained to
     about ``d^2 u`` (relative, ``u = 1.1e-16``).  zeta2_star is attained to 1e-9 and never exceeded.
 
     Parameters

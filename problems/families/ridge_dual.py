@@ -15,7 +15,8 @@ from verify_rates.errors import UsageError
 from verify_rates.problems._columns import Columns
 from verify_rates.problems._data.datasets import Dataset
 from verify_rates.problems._data.sharded_problem import Sharded
-from verify_rates.problems._rounding import U, down, gamma, gram, gram_norm, smallest_eigenvalue, up
+from verify_rates.problems._rounding import U, down, gamma, up
+from verify_rates.problems._spectra import gram, gram_norm, smallest_eigenvalue
 from verify_rates.problems.base import ADDITIVE, HEAVY, Kernels, host
 from verify_rates.solvers.oracle import Constants
 

@@ -18,7 +18,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import dataset, get_data, read_libsvm
 from verify_rates.problems._data.shards import shard
-from verify_rates.problems._rounding import gram, gram_norm, largest_eigenvalue, smallest_eigenvalue
+from verify_rates.problems._spectra import gram, gram_norm, largest_eigenvalue, smallest_eigenvalue
 from verify_rates.problems.checks import check_constants
 from verify_rates.problems.custom import make_problem
 from verify_rates.problems.families import glm

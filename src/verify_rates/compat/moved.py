@@ -183,6 +183,7 @@ HOMES = {
     "guaranteed.curves": "guaranteed.job,bounded_errors",
     "plots.data": "plots.comparison",
     "plots.gantt": "theory.timeline.walk",
+    "problems.rounding": "problems._spectra",
     "proofs_check.coordinates": "proofs_check.expecting",
     "solvers.compressors": "solvers.common_compressors,base_compressor",
     "solvers.engine.compiled": "solvers.kernels.own_kernels",

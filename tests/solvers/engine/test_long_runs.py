@@ -15,7 +15,7 @@ from test_engines import AGREE, difference, hyper_of
 from verify_rates._arguments.values import value
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
-from verify_rates.problems._rounding import gram_norm
+from verify_rates.problems._spectra import gram_norm
 from verify_rates.solvers._engine import engine_choice, numba_engine
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers.method import get_method
