@@ -22,8 +22,11 @@ RTOL = 0.05  # of the norm of a group's gradient; it leaves room for the many sm
 MOST_NAMED = 3
 
 
-def warn_of_wrong_gradient(model: Model, samples: Samples) -> None:
-    """Test one batch.  It is no refusal, since a straight-through estimator differs on purpose."""
+def warn_of_wrong_gradient(model: Model, samples: Samples) -> bool:
+    """Test one batch, and return whether it failed.
+
+    That is no refusal, since a straight-through estimator differs on purpose.
+    """
     x, rows = nearby(model), _rows(samples, model.batch)
     model.set_mode(dropout=True, batch_statistics=True)
     model.load(x)
@@ -43,7 +46,8 @@ def warn_of_wrong_gradient(model: Model, samples: Samples) -> None:
                 f"the gradient of {', '.join(names[:MOST_NAMED])}{more} is not that of the loss: {difference}.  Unless "
                 "you mean that, look for detach, no_grad, a backward of your own, or a reentrant checkpoint."
             )
-            return
+            return True
+    return False
 
 
 def _describe_difference(

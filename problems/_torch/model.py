@@ -31,6 +31,7 @@ with later():
     from torch import nn
 
 CALIBRATION = 1024  # samples of all clients together, at least, that give the running statistics
+FEW_PASSES = 4  # over all samples of a client; larger passes would save nothing
 
 
 class Passes(NamedTuple):
@@ -38,11 +39,13 @@ class Passes(NamedTuple):
 
     Attributes
     ----------
-    room : the batches that surely fit into memory at once.
+    room : the batches of one gradient that are taken at once.  They surely fit into memory.
     is_separable : in evaluation mode, the loss of many rows is the weighted mean of the losses of their parts.
     joins : in training, several batches in one pass give the mean of their gradients.
     seeds_python : the module, the loss or a Dataset may draw from Python's or NumPy's generator.
     divides_inside : the module itself calls a cross entropy.  Only then is it watched, which turns off fast kernels.
+    capacity : the batches that would fit, in a pass over all samples or for many workers.
+    stacks : one pass under ``vmap`` gives the gradients of many workers.
     """
 
     room: int = 1
@@ -50,6 +53,8 @@ class Passes(NamedTuple):
     joins: bool = False
     seeds_python: bool = True
     divides_inside: bool = True
+    capacity: int = 1
+    stacks: bool = False
 
 
 class Model:
@@ -172,7 +177,8 @@ class Model:
         """The loss of each pass over the samples, with its weight in their mean."""
         mixes_rows = any(layer.training for layer in self.norms)
         may_regroup = self.passes.is_separable and not mixes_rows
-        most = self.batch * (self.passes.room if may_regroup else 1)
+        batches = np.clip(samples.size // (FEW_PASSES * self.batch), self.passes.room, self.passes.capacity)
+        most = self.batch * (int(batches) if may_regroup else 1)
         for seed, (rows, weight) in enumerate(samples.in_batches(most, may_regroup)):
             enough = self.enough(rows)
             divisors = Divisors()
@@ -250,7 +256,7 @@ class Model:
         for samples in data:
             yield samples.form
             yield samples.chances
-            for rows, _ in samples.in_batches(self.batch * self.passes.room):
+            for rows, _ in samples.in_batches(self.batch * self.passes.capacity):
                 yield from map(_digestible, leaves(self.take(samples, rows, 0)))
 
 

@@ -24,7 +24,8 @@ with later():
     import torch
     from torch import nn
 
-MOST_BATCHES = 8  # in one pass
+MOST_BATCHES = 8  # in one pass of a stochastic gradient
+MOST_CAPACITY = 256  # and in any pass
 SMALL = 2**25  # bytes that all results of a pass of several batches may have together; any machine has them to spare
 SPLITS = 8  # batches whose loss is compared with that of their halves
 SUM_RTOL = 0.01  # a sum doubles with its rows, up to the rounding of half precision
@@ -86,7 +87,10 @@ def try_out(model: Model, original: nn.Module, clients: Sequence[Samples], held_
     model.passes = Passes(divides_inside=_divides_inside(model, first))
     seeds_python = any(samples.columns is None for samples in everyone) or _draws_from_python(model, first)
     is_separable = all(_is_separable(model, samples) for samples in dict.fromkeys([first, everyone[-1]]))
-    model.passes = model.passes._replace(room=_room(model, first), is_separable=is_separable, seeds_python=seeds_python)
+    capacity = _capacity(model, first)
+    model.passes = model.passes._replace(
+        room=min(capacity, MOST_BATCHES), capacity=capacity, is_separable=is_separable, seeds_python=seeds_python
+    )
     if is_separable and not (model.norms or any(model.hooks)) and model.passes.room > 1:
         joins = all(_joins(model, samples) for samples in dict.fromkeys([first, clients[-1]]))
         model.passes = model.passes._replace(joins=joins)
@@ -245,7 +249,7 @@ def _is_separable(model: Model, samples: Samples) -> bool:
     return True
 
 
-def _room(model: Model, samples: Samples) -> int:
+def _capacity(model: Model, samples: Samples) -> int:
     """The results inside TorchScript cannot be seen.  In half precision, a larger pass would round differently."""
     is_scripted = any(isinstance(layer, torch.jit.ScriptModule) for layer in model.module.modules())
     if is_scripted or any(dtype.itemsize < 4 for dtype in _formats(model)):
@@ -254,7 +258,7 @@ def _room(model: Model, samples: Samples) -> int:
     memory = Memory()
     with watched(memory):
         model.loss_of(samples, _rows(samples, model.batch), 0)
-    return int(np.clip(SMALL // memory.bytes, 1, MOST_BATCHES))
+    return int(np.clip(SMALL // memory.bytes, 1, MOST_CAPACITY))
 
 
 def _joins(model: Model, samples: Samples) -> bool:

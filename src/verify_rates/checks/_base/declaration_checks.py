@@ -44,7 +44,8 @@ def vouch(
     """
     require_unedited(problem)
     first = problem if is_own(problem) else getattr(problem, "base", problem)  # of a sum
-    fault = _fault_of_problem(first, _version(first)) if is_own(first) else ""
+    needs_spot_checks = is_own(first) and getattr(first, "_needs_spot_checks", True)
+    fault = _fault_of_problem(first, _version(first)) if needs_spot_checks else ""
     if fault := fault or _fault_of_terms(problem):
         raise Broken(fault)
     if is_own(first) and not may_round and _precision_of(first).bits < FLOAT32.bits:

@@ -1,0 +1,176 @@
+"""The workers of a small PyTorch model share one pass, but only where that gives the gradients of the loop."""
+
+import pickle
+import random
+
+import numpy as np
+import pytest
+
+import verify_rates as vr
+from verify_rates._support.lazy_imports import later
+from verify_rates.checks._base import declaration_checks
+from verify_rates.problems._torch import stacked
+from verify_rates.problems.base import FAMILIES
+
+with later():
+    import torch
+    from torch import nn
+
+pytestmark = pytest.mark.slow
+N, BATCH = stacked.FEWEST_WORKERS + 1, 4
+RTOL_FLOAT64 = 1e-12  # for sums of a few terms in another order
+
+
+@pytest.fixture(autouse=True)
+def seeded():
+    pytest.importorskip("torch").manual_seed(0)
+    yield
+    FAMILIES.pop("model", None)
+
+
+@pytest.fixture
+def linear_calls(monkeypatch):
+    """The rows of each call of a linear layer."""
+    calls, forward = [], nn.Linear.forward
+    monkeypatch.setattr(nn.Linear, "forward", lambda layer, x: calls.append(len(x)) or forward(layer, x))
+    return calls
+
+
+def network(*layers):
+    return nn.Sequential(nn.Linear(3, 3), *layers, nn.Tanh(), nn.Linear(3, 3)).double()
+
+
+def layer_of(function):
+    return type("Layer", (nn.Module,), {"forward": function})()
+
+
+def clients():
+    return [(torch.randn(10 + i, 3).double(), torch.randint(3, (10 + i,))) for i in range(N)]
+
+
+def problem_of(module, loss=None, data=None):
+    return vr.torch_problem(module, loss or nn.CrossEntropyLoss(), data or clients(), batch=BATCH)
+
+
+def assert_gradients_of_the_loop(problem, x):
+    ours, theirs = (np.random.default_rng(0).spawn(N) for _ in range(2))
+    found = problem.grads(x, ours)
+    for i, point in enumerate(np.broadcast_to(x, found.shape)):
+        (expected,) = problem.of_clients([i], 1).grads(point, [theirs[i]])
+        np.testing.assert_allclose(found[i], expected, rtol=RTOL_FLOAT64, atol=RTOL_FLOAT64)
+        assert ours[i].random() == theirs[i].random()
+
+
+def points(problem):
+    return np.random.default_rng(1).standard_normal((N, problem.d))
+
+
+def tied_frozen_and_unused():
+    module = network(nn.LayerNorm(3))
+    module[-1].weight = module[0].weight
+    module[0].bias.requires_grad_(False)
+    module.unused = nn.Parameter(torch.ones(2).double())
+    return problem_of(module)
+
+
+def rows_as_dicts():
+    return problem_of(network(), data=[{"input": x, "labels": y} for x, y in clients()])
+
+
+def class_weights():
+    return problem_of(network(), nn.CrossEntropyLoss(torch.tensor([1.0, 2.0, 5.0]).double()))
+
+
+@pytest.mark.parametrize("make", [tied_frozen_and_unused, rows_as_dicts, class_weights])
+def test_all_workers_share_one_pass(make, linear_calls):
+    problem = make()
+    assert_gradients_of_the_loop(problem, points(problem))
+    assert_gradients_of_the_loop(problem, points(problem)[0])
+    linear_calls.clear()
+    problem.grads(problem.start, np.random.default_rng(0).spawn(N))
+    assert linear_calls == [BATCH, BATCH]
+
+
+def test_many_workers_take_several_passes_also_in_another_process(monkeypatch):
+    problem = pickle.loads(pickle.dumps(class_weights()))
+    monkeypatch.setattr(stacked, "MOST_WORKERS", 3)
+    assert problem.model.passes.stacks
+    assert_gradients_of_the_loop(problem, points(problem))
+
+
+def tiny_penalty():
+    module = network()
+    return problem_of(module, lambda out, y: nn.functional.cross_entropy(out, y) + 1e-13 * module[0].weight.sum() ** 2)
+
+
+def hook_on_a_gradient():
+    module = network()
+    module[0].weight.register_hook(lambda gradient: gradient.clamp(-50, 50))
+    return problem_of(module)
+
+
+def ragged_rows():
+    data = [(torch.randn(9, 2 + i, 3).double(), torch.randint(3, (9,))) for i in range(N)]
+    return problem_of(network(layer_of(lambda _, x: x.mean(1))), data=data)
+
+
+def keeps_its_input(layer, x):
+    layer.last = x.detach()
+    return x
+
+
+NEED_THE_LOOP = {
+    "rare dropout": lambda: problem_of(network(nn.Dropout(1e-12))),
+    "rare draws of Python": lambda: problem_of(network(layer_of(lambda _, x: x * (random.random() > 1e-12)))),
+    "batch norm": lambda: problem_of(network(nn.BatchNorm1d(3))),
+    "a branch on the data": lambda: problem_of(network(layer_of(lambda _, x: x if x.max() < 99 else -x))),
+    "a kept result": lambda: problem_of(network(layer_of(keeps_its_input))),
+    "a tiny penalty": tiny_penalty,
+    "a hook on a gradient": hook_on_a_gradient,
+    "ragged rows": ragged_rows,
+}
+
+
+@pytest.mark.parametrize("kind", NEED_THE_LOOP)
+def test_other_modules_take_the_loop(kind):
+    problem = NEED_THE_LOOP[kind]()
+    assert not problem.model.passes.stacks
+    assert_gradients_of_the_loop(problem, points(problem))
+
+
+def test_a_batch_of_ignored_targets_gets_the_gradient_of_the_loop():
+    data = clients()
+    data[-1][1][:] = -100
+    data[-1][1][0] = 1
+    problem = problem_of(network(), data=data)
+    assert problem.model.passes.stacks
+    assert not problem.grads(problem.start, np.random.default_rng(0).spawn(N))[-1].any()
+    assert_gradients_of_the_loop(problem, points(problem))
+
+
+def test_a_pass_that_fails_later_is_repeated_in_the_loop(monkeypatch):
+    problem = class_weights()
+    monkeypatch.setattr(stacked, "_one_pass", lambda *_: 1 / 0)
+    assert_gradients_of_the_loop(problem, points(problem))
+
+
+def test_a_model_without_constants_gets_no_spot_checks(linear_calls):
+    problem = class_weights()
+    linear_calls.clear()
+    declaration_checks.vouch(problem, may_round=True)
+    assert not linear_calls
+
+
+def test_a_wrong_gradient_is_still_refuted():
+    problem = problem_of(network(layer_of(lambda _, x: x + 3 * x.detach())))
+    with pytest.raises(declaration_checks.Broken, match="of problem model"):
+        declaration_checks.vouch(problem, may_round=True)
+
+
+def test_a_large_client_is_read_in_few_passes(linear_calls):
+    module, inputs, targets = nn.Linear(3, 3).double(), torch.randn(1601, 3).double(), torch.randint(3, (1601,))
+    problem = problem_of(module, data=[(inputs, targets)])
+    expected = nn.functional.cross_entropy(module(inputs), targets).item()
+    linear_calls.clear()
+    assert problem.value(problem.start) == pytest.approx(expected, rel=RTOL_FLOAT64)
+    assert len(linear_calls) == 5
