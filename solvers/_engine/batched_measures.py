@@ -39,6 +39,7 @@ class LinearModel(Protocol):
     _draws_rows: bool
     _stays_sparse: bool
     _as_bits: bool
+    _even: bool
 
     def _values_at(self, points: np.ndarray) -> np.ndarray: ...
 

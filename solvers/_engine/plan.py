@@ -86,6 +86,7 @@ class Plan:
     until: float | None = None  # the accuracy at which the run stops
     running: frozenset[str] = frozenset()  # the measures whose curves are running means
     ages: Ages | None = None  # for a step that calls stale
+    words: tuple[str, ...] = ()  # the operations of its first and last steps
 
     @property
     def n(self) -> int:

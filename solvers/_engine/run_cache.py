@@ -14,7 +14,8 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._caching.behaviour import numbers_of_built_in
-from verify_rates.solvers._engine.engine_choice import Notes, Outcome, is_one_of_many, trial_seconds
+from verify_rates.solvers._engine.costs import seconds_of
+from verify_rates.solvers._engine.engine_choice import Notes, Outcome, would_compile
 from verify_rates.solvers._engine.plan import Plan, Seed, Trial
 from verify_rates.solvers._losses import LOSSES
 from verify_rates.solvers.measures import MEASURES
@@ -22,7 +23,7 @@ from verify_rates.solvers.measures import MEASURES
 with later():
     from verify_rates.solvers._caching.setup_cache import store_of
 
-LEAST_SECONDS = 0.05  # estimated; a shorter job takes about as long as its key
+LEAST_SECONDS = 0.004  # estimated; a shorter job takes about as long as its key
 MOST_NUMBERS = 2**21  # of one file
 
 _is_keeping = ContextVar("is_keeping", default=False)
@@ -45,7 +46,7 @@ def kept_or_run(plan: Plan, seeds: list[Seed], engine: object, dtype: object, ru
         return run()
     parts = {field.name: getattr(plan, field.name) for field in dataclasses.fields(plan)}
     parts |= {"measures": list(plan.measures), "track": sorted(plan.track), "running": sorted(plan.running)}
-    parts |= {"engine": engine, "dtype": dtype, "compiles_sooner": is_one_of_many()}
+    parts |= {"engine": engine, "dtype": dtype, "compiles": engine == "auto" and would_compile(plan, len(seeds))}
     parts["messages"] = [numbers_of_built_in(link, plan.d) for link in (plan.compressor, plan.downlink)]
     method, problem = parts.pop("method"), parts.pop("problem")
     store = store_of("runs", method, plan.hyper(0), problem, parts)
@@ -61,7 +62,7 @@ def kept_or_run(plan: Plan, seeds: list[Seed], engine: object, dtype: object, ru
 def _pays(plan: Plan, seeds: int) -> bool:
     numbers = seeds * (plan.size + 2 * (len(plan.measures) + 1) * len(plan.records))
     is_small = numbers <= MOST_NUMBERS and not plan.keep_states
-    return is_small and plan.steps > 1 and seeds * trial_seconds(plan) > LEAST_SECONDS
+    return is_small and plan.steps > 1 and seconds_of(plan, seeds) > LEAST_SECONDS
 
 
 def _as_text(trial: Trial) -> str:

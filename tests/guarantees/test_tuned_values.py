@@ -85,7 +85,7 @@ def test_a_given_start_is_tuned_if_the_minimiser_is_zero():
 
 
 def test_the_engine_counts_all_runs_of_a_search(monkeypatch):
-    monkeypatch.setattr(engine_choice, "SEARCH_SECONDS", 0.01)
+    monkeypatch.setattr(engine_choice, "SEARCH_SECONDS", 0.001)
     with engine_choice.one_search():
         engines = [vr.simulate("gd", "quadratic", {"gamma": 0.1}, steps=5).settings["engine"] for _ in range(9)]
     assert (engines[0], engines[-1]) == ("numpy", "numba")

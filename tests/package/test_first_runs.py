@@ -28,7 +28,7 @@ def test_delta_leads_to_the_compressor(delta, code, said):
 
 @pytest.mark.slow
 def test_messages_and_records_count_in_the_choice_of_the_engine():
-    run = vr.simulate("dd_ef_sgd", "quadratic", {"gamma": 0.01, "tau": 4}, compressor="topk:1", steps=9000, seeds=8)
+    run = vr.simulate("dd_ef_sgd", "quadratic", {"gamma": 0.01, "tau": 4}, compressor="topk:1", steps=20_000, seeds=8)
     assert run.settings["engine"] == "numba"
 
 

@@ -119,7 +119,7 @@ def test_tiny_and_huge_losses_keep_their_digits():
 @pytest.mark.parametrize("options", [{"every": 2}, {"every": 20}, {"every": 2, "until": 0.3, "x0": np.ones(12)}])
 def test_compiled_code_leaves_its_measures_to_one_pass(both_ways, monkeypatch, engine, name, hyper, options):
     monkeypatch.setattr(engine_choice, "SHORT_RUN_SECONDS", 0)
-    monkeypatch.setattr(engine_choice, "HEAD_START_SECONDS", 0.003)
+    monkeypatch.setattr(engine_choice, "_head_start", lambda plan, seeds: 11)
     monkeypatch.setattr(glm.DataProblem, "compiled_value", None)
     fast, plain = both_ways(name, problem(), hyper, engine, steps=141, **options)
     assert fast.settings["engine"] == "numba"

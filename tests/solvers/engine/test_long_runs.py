@@ -23,15 +23,15 @@ from verify_rates.theory._notation import schedules
 
 NOISY = "quadratic(n=3, d=5, sigma2=0.1)"
 LONG = partial(
-    simulate, "ef_sgd", NOISY, {"gamma": 0.01}, steps=50_000, seeds=2, every=100, compressor="randk:2", engine="auto"
+    simulate, "ef_sgd", NOISY, {"gamma": 0.01}, steps=80_000, seeds=2, every=100, compressor="randk:2", engine="auto"
 )
 
 
 @pytest.fixture
 def early(monkeypatch):
-    """Two seeds on NOISY hand over at step 11."""
+    """All runs hand over at step 11."""
     monkeypatch.setattr(engine_choice, "SHORT_RUN_SECONDS", 0)
-    monkeypatch.setattr(engine_choice, "HEAD_START_SECONDS", 0.0021)
+    monkeypatch.setattr(engine_choice, "_head_start", lambda plan, seeds: 11)
 
 
 @pytest.mark.slow
@@ -68,7 +68,7 @@ def test_a_slow_compiler_is_announced_and_changes_no_bit(monkeypatch):
     monkeypatch.setattr(numba_engine, "_functions", lambda *given: heard.wait(60) and compile_it(*given))
     fresh = LONG(jobs=1)
     assert difference(kept, fresh) == 0
-    assert "of 50000 steps are done, function_gap went from" in lines[0]
+    assert "of 80000 steps are done, function_gap went from" in lines[0]
 
 
 def test_the_arrays_go_on_if_nothing_compiles(early, monkeypatch):

@@ -51,7 +51,8 @@ def test_every_way_to_run_stops_at_the_same_step(way, monkeypatch):
     if way == "worker by worker":
         monkeypatch.setattr(streaming_engine, "MIN_DIMENSION", 1)
         monkeypatch.setattr(streaming_engine, "MIN_TOTAL_ENTRIES", 1)
-    monkeypatch.setattr(engine_choice, "HEAD_START_SECONDS", 0.007 if way == "hand-over" else 10)
+    monkeypatch.setattr(engine_choice, "SHORT_RUN_SECONDS", 0)
+    monkeypatch.setattr(engine_choice, "_head_start", lambda plan, seeds: 38 if way == "hand-over" else plan.steps)
     other = run("auto")
     assert ("compiled_from_step" in other.settings) == (way == "hand-over")
     assert other.steps[-1] == on_arrays.steps[-1] < 1000

@@ -1,0 +1,189 @@
+"""What a job costs in each engine, as seconds that are estimated from counts.  No clock and no cache is read.
+
+``step_work`` and ``record_work`` count what one step and one record of all seeds do.  ``ON_ARRAYS`` and ``COMPILED``
+have the seconds for one unit of each count.  ``benchmarks/engine_costs.py`` fits them to measured CPU times.
+"""
+
+from __future__ import annotations
+
+import math
+import operator
+from typing import NamedTuple, cast
+
+import numpy as np
+
+from verify_rates.solvers._engine.all_seeds import JOINED_ENTRIES, Layout
+from verify_rates.solvers._engine.batched_measures import LinearModel
+from verify_rates.solvers._engine.plan import Plan
+from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers.measures import distance
+from verify_rates.solvers.oracle import Oracle
+
+PROX_GRADIENTS = 25  # that solve one proximal step
+LOOPS_OF_A_MODEL = 3  # a gradient of any other model takes as many calls as so many of a linear one
+
+
+class Work(NamedTuple):
+    """Counts of work, or the seconds for one unit of each.  One call serves all seeds that are joined."""
+
+    steps: float = 0  # calls of a step
+    entries: float = 0  # of the vectors that the steps write
+    large: float = 0  # those of them whose arrays do not fit into the processor's cache
+    workers: float = 0  # that compute a gradient
+    loops: float = 0  # passes of a Python loop over the workers
+    draws: float = 0  # calls of a generator
+    noise: float = 0  # entries of additive noise
+    batches: float = 0  # calls that pick samples
+    sparse_batches: float = 0  # and those that pick sparse ones
+    samples: float = 0  # whose loss is differentiated
+    dense: float = 0  # entries of dense samples
+    sparse: float = 0  # stored entries of sparse samples
+    packed: float = 0  # the same, where compiled code stores a sample in a few bytes
+    hessian: float = 0  # products with an entry of a Hessian
+    messages: float = 0  # calls of a compressor
+    compressed: float = 0  # entries
+    shuffled: float = 0  # entries that a random compressor chooses from
+    records: float = 0  # calls that make one
+    measured: float = 0  # samples that a measure reads
+    measured_entries: float = 0  # of these samples
+
+    def seconds(self, prices: Work) -> float:
+        return sum(map(operator.mul, self, prices))
+
+
+ON_ARRAYS = Work(
+    steps=1.3e-05,
+    entries=2e-09,
+    workers=7.6e-08,
+    loops=3.4e-06,
+    draws=1.3e-06,
+    noise=6.9e-09,
+    batches=9e-06,
+    sparse_batches=0.00019,
+    dense=1.1e-09,
+    sparse=3.6e-09,
+    packed=2.8e-09,
+    hessian=4.2e-11,
+    messages=7.4e-06,
+    compressed=1.2e-08,
+    shuffled=8.1e-09,
+    records=2.4e-05,
+    measured=8.1e-09,
+    measured_entries=6.3e-11,
+)
+COMPILED = Work(
+    steps=6.1e-08,
+    entries=4.1e-10,
+    large=5.3e-10,
+    workers=7.5e-08,
+    draws=1.4e-08,
+    noise=1.4e-08,
+    samples=7.2e-09,
+    dense=4.4e-10,
+    sparse=2.6e-09,
+    hessian=4.3e-10,
+    messages=1.1e-07,
+    compressed=1.1e-09,
+    records=4.2e-07,
+    measured=7.7e-09,
+    measured_entries=7.5e-11,
+)
+
+
+def seconds_of(plan: Plan, seeds: int, layout: Layout | None = None, *, compiled: bool = False) -> float:
+    """The time of a job that takes all its steps, without any compiling."""
+    prices = COMPILED if compiled else ON_ARRAYS
+    step, record = step_work(plan, seeds, layout, compiled=compiled), record_work(plan, seeds, layout)
+    records = plan.steps if plan.track - {"average"} else len(plan.records)
+    return plan.steps * step.seconds(prices) + records * record.seconds(prices)
+
+
+def saved_by_compiling(plan: Plan, seeds: int, layout: Layout | None) -> float:
+    """By how much compiled code is faster, once it is loaded.  It is negative where NumPy is faster."""
+    return seconds_of(plan, seeds, layout) - seconds_of(plan, seeds, compiled=True)
+
+
+def _calls(seeds: int, layout: Layout | None) -> int:
+    return math.ceil(seeds / layout.joined) if layout and layout.joined else seeds
+
+
+def _smooth_part(plan: Plan) -> Oracle:
+    return getattr(plan.problem, "base", None) or plan.problem  # of a sum
+
+
+def _all_samples(problem: Oracle) -> int:
+    return 0 if is_own(problem) else int(getattr(problem, "offsets", [0])[-1])
+
+
+def step_work(plan: Plan, seeds: int, layout: Layout | None = None, *, compiled: bool = False) -> Work:
+    """Count a step of all seeds, with its share of the messages of a round."""
+    calls, workers = _calls(seeds, layout), seeds * plan.n
+    entries = seeds * (plan.n * plan.d + plan.size - sum(math.prod(plan.shapes[name]) for name in plan.passing))
+    if layout and layout.stretch:
+        entries = seeds * plan.size // layout.stretch
+    large = entries if plan.n * plan.d > JOINED_ENTRIES else 0
+    work = _gradient_work(plan, seeds, layout, compiled=compiled)._replace(steps=calls, entries=entries, large=large)
+    if plan.compressor is None:
+        return work
+    share = 1 / max(1, plan.method.rounds(plan.hyper(0)))
+    work = work._replace(messages=share * calls, compressed=share * workers * plan.d)
+    if getattr(plan.compressor, "random", True):  # joined seeds then cannot draw their batches ahead
+        return work._replace(draws=(1 + share) * workers, shuffled=work.compressed)
+    return work
+
+
+def _gradient_work(plan: Plan, seeds: int, layout: Layout | None, *, compiled: bool) -> Work:
+    problem, workers = _smooth_part(plan), seeds * plan.n
+    is_exact = "prox" in plan.words or not getattr(problem, "stochastic", False)
+    batch = 0 if is_exact else getattr(problem, "batch", None) or 0
+    draws_ahead = layout and layout.joined
+    work = Work(
+        workers=workers,
+        draws=0 if is_exact or draws_ahead else workers,
+        noise=0 if is_exact or batch else workers * plan.d,
+    )
+    if hasattr(problem, "_values_at"):
+        work = _with_linear_samples(work, cast(LinearModel, problem), batch, seeds, layout, compiled=compiled)
+    elif hasattr(problem, "_H"):
+        work = work._replace(hessian=workers * plan.d**2)
+    elif batch or _all_samples(problem) or is_own(problem) or hasattr(problem, "declared"):
+        samples = workers * batch or seeds * _all_samples(problem)
+        work = work._replace(loops=LOOPS_OF_A_MODEL * workers, samples=samples, dense=samples * plan.d)
+    times = PROX_GRADIENTS if "prox" in plan.words else 2 if "grad_pair" in plan.words else 1
+    return Work._make(times * count for count in work)
+
+
+def _with_linear_samples(
+    work: Work, problem: LinearModel, batch: int, seeds: int, layout: Layout | None, *, compiled: bool
+) -> Work:
+    """Add the samples that the gradients of a linear model read."""
+    picks = batch and problem._draws_rows
+    work = work._replace(samples=work.workers * batch if picks else seeds * len(problem.y))
+    is_dense = isinstance(problem.A, np.ndarray)
+    if compiled:
+        pass  # it reads the samples where they lie
+    elif not picks:
+        work = work._replace(loops=work.workers if is_dense or batch or problem._stays_sparse else 0)
+    elif layout and (layout.is_sparse or layout.stretch):
+        work = work._replace(sparse_batches=_calls(seeds, layout))
+    elif problem._stays_sparse:
+        work = work._replace(sparse_batches=work.workers)
+    else:
+        work, is_dense = work._replace(batches=_calls(seeds, layout)), True  # from a dense copy
+    if is_dense:
+        return work._replace(dense=work.samples * problem.A.shape[1])
+    stored = work.samples * problem.A.size / len(problem.y)
+    return work._replace(packed=stored) if problem._even else work._replace(sparse=stored)
+
+
+def record_work(plan: Plan, seeds: int, layout: Layout | None = None) -> Work:
+    """Count a record of all seeds."""
+    work = Work(records=_calls(seeds, layout), entries=seeds * plan.size)
+    problem = _smooth_part(plan)
+    models = seeds * sum(function is not distance for function in plan.measures.values())
+    if hasattr(problem, "_H"):
+        return work._replace(hessian=models * plan.n * plan.d**2)
+    samples = _all_samples(problem)
+    if hasattr(problem, "_values_at"):
+        return work._replace(measured=models * samples, measured_entries=models * cast(LinearModel, problem).A.size)
+    return work._replace(measured=models * samples, dense=models * samples * plan.d)
