@@ -21,6 +21,7 @@ from verify_rates.solvers.oracle import Oracle
 
 PROX_GRADIENTS = 25  # that solve one proximal step
 LOOPS_OF_A_MODEL = 3  # a gradient of any other model takes as many calls as so many of a linear one
+TOKEN_WEIGHTS = 700  # a sample without features, such as a token, reads only a part of a large model
 
 
 class Work(NamedTuple):
@@ -115,6 +116,11 @@ def _all_samples(problem: Oracle) -> int:
     return 0 if is_own(problem) else int(getattr(problem, "offsets", [0])[-1])
 
 
+def _width(problem: Oracle) -> int:
+    """The weights that one sample reads, in a model that is not linear."""
+    return problem.d if hasattr(problem, "A") else min(problem.d, TOKEN_WEIGHTS)
+
+
 def step_work(plan: Plan, seeds: int, layout: Layout | None = None, *, compiled: bool = False) -> Work:
     """Count a step of all seeds, with its share of the messages of a round."""
     calls, workers = _calls(seeds, layout), seeds * plan.n
@@ -148,7 +154,7 @@ def _gradient_work(plan: Plan, seeds: int, layout: Layout | None, *, compiled: b
         work = work._replace(hessian=workers * plan.d**2)
     elif batch or _all_samples(problem) or is_own(problem) or hasattr(problem, "declared"):
         samples = workers * batch or seeds * _all_samples(problem)
-        work = work._replace(loops=LOOPS_OF_A_MODEL * workers, samples=samples, dense=samples * plan.d)
+        work = work._replace(loops=LOOPS_OF_A_MODEL * workers, samples=samples, dense=samples * _width(problem))
     times = PROX_GRADIENTS if "prox" in plan.words else 2 if "grad_pair" in plan.words else 1
     return Work._make(times * count for count in work)
 
@@ -186,4 +192,4 @@ def record_work(plan: Plan, seeds: int, layout: Layout | None = None) -> Work:
     samples = _all_samples(problem)
     if hasattr(problem, "_values_at"):
         return work._replace(measured=models * samples, measured_entries=models * cast(LinearModel, problem).A.size)
-    return work._replace(measured=models * samples, dense=models * samples * plan.d)
+    return work._replace(measured=models * samples, dense=models * samples * _width(problem))

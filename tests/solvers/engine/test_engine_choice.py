@@ -75,4 +75,6 @@ def test_every_family_has_an_estimate():
     families = [name for name, family in FAMILIES.items() if isinstance(family, type) and not hasattr(family, "loss")]
     assert len(families) > 10
     for name in families:
-        assert 0 < costs.seconds_of(plan_of("gd", name, 10, measures="grad_norm"), 1) < 1, name
+        plan = plan_of("gd", name, 1, measures="grad_norm")
+        assert 0 < costs.step_work(plan, 1).seconds(costs.ON_ARRAYS) < 0.002, name  # the slowest takes 0.9 ms
+        assert 0 < costs.record_work(plan, 1).seconds(costs.ON_ARRAYS) < 1, name
