@@ -61,10 +61,20 @@ def accumulated(problem: Oracle, B: int) -> Oracle:
 
 def most_samples(problem: object) -> float:
     """The samples of the largest worker; inf if that is not known."""
+    return max(_samples_by_worker(problem))
+
+
+def total_samples(problem: object) -> float:
+    """The samples of all workers together; inf if that is not known."""
+    return sum(_samples_by_worker(problem))
+
+
+def _samples_by_worker(problem: object) -> list[float]:
     if isinstance(problem, TorchProblem):
-        return max(samples.size for samples in problem.clients)
-    offsets = getattr(problem, "offsets", None)
-    return getattr(problem, "m", math.inf) if offsets is None else int(np.diff(offsets).max())
+        return [samples.size for samples in problem.clients]
+    if (offsets := getattr(problem, "offsets", None)) is not None:
+        return np.diff(offsets).tolist()
+    return [getattr(problem, "m", math.inf)] * getattr(problem, "n", 1)
 
 
 def batches_of_full_pass(problem: Oracle) -> float:

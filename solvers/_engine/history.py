@@ -108,7 +108,7 @@ class History(Plain, Packed):
     bits : (seeds, R) bits a worker has sent up to that step (mean over the workers), index bits included; what a server
         sends back is not counted.  ``vr.simulate`` counts as ``vr.traffic`` does;
         ``settings["bits"]`` says what was counted.  They are NaN if it cannot count every message.
-    rounds : (R,) communication rounds finished up to that step.
+    rounds : (R,) communication rounds finished up to that step.  ``vr.simulate`` counts the steps that send.
     final : the last state of every seed: per field an array (seeds, ...).
     states : per field (seeds, R, ...) if asked for, else None.
     diverged : (seeds,) whether the state left the finite numbers;

@@ -68,7 +68,7 @@ def _stacked(trials: list[Trial]) -> dict[str, np.ndarray]:
 
 
 def _rounds(plan: Plan) -> np.ndarray:
-    """Finished communication rounds up to every recorded step."""
+    """Finished periods up to every recorded step.  ``vr.simulate`` replaces them by the steps that send."""
 
     def round_length(t: int) -> float:
         return plan.method.rounds(plan.hyper(t))

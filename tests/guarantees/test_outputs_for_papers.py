@@ -402,3 +402,12 @@ def test_a_short_caption_keeps_the_warnings_and_leaves_the_rest_to_the_setup(tim
     assert timed.caption(x, setup=False, **options) == f"{short} Beware."
     with pytest.raises(vr.UsageError, match="leave it out"):
         timed.caption(of="setup", setup=False)
+
+
+@pytest.mark.slow
+def test_a_model_of_pytorch_has_epochs():
+    torch = pytest.importorskip("torch")
+    clients = [(torch.ones(size, 3), torch.ones(size, 1)) for size in (150, 50)]
+    problem = vr.torch_problem(torch.nn.Linear(3, 1), torch.nn.MSELoss(), clients, batch=10)
+    runs = vr.simulate(vr.Experiment("sgd", problem, {"lr": 0.1}, steps=2, accumulate=3))
+    assert Meter(runs, None).convert(np.array([20.0]), "epochs") == pytest.approx([20 * 2 * 3 * 10 / 200])

@@ -10,13 +10,14 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates._experiment.runs import setup_of
-from verify_rates._experiment.times import DECIMALS, steps_per_round
+from verify_rates._experiment.times import steps_per_round
 from verify_rates._pricing.number_formats import format_number
 from verify_rates._pricing.run_seconds import RunClock
 from verify_rates._pricing.workload import STOCHASTIC_OPERATIONS, batches_of_gradient
 from verify_rates._runs import bits_after
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.problems._gradient_accumulation import total_samples
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tracing.time_dependence import clock_of
@@ -24,10 +25,10 @@ from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import at
 from verify_rates.theory._notation.units import with_prefix
+from verify_rates.theory._timeline.communication_rounds import MAX_COUNTED_STEPS, count_rounds
 from verify_rates.theory._timeline.warm_up import warm_up_of
 
 UNITS = ("steps", "rounds", "bits", "seconds")
-MAX_COUNTED_STEPS = 20_000  # of a method whose steps never repeat; later ones count like the last of these
 UNCOUNTED_WORK = frozenset({"uneven_grad", "each", "prox", "implicit", "line_search"})  # no fixed number of samples
 
 
@@ -104,9 +105,8 @@ class Meter:
         return np.interp(steps, self._history.steps, counts, right=math.nan)
 
     def _rounds(self, steps: np.ndarray) -> np.ndarray:
-        if self._has_schedule:
-            return self._as_recorded(steps, self._history.rounds)
-        return np.round(steps / self._setup.method.rounds(self._hyper), DECIMALS)
+        method, run_steps = self._setup.method, int(self._history.steps[-1])
+        return count_rounds(method, method.hypers(**self._setup.hyper), steps.max(), run_steps).after(steps)
 
     def _bits(self, steps: np.ndarray) -> np.ndarray:
         if self.has_varying_messages or (self._has_schedule and self._clock is None):
@@ -149,7 +149,8 @@ class Meter:
         problem = getattr(problem, "base", None) or problem
         batch, operations = getattr(problem, "batch", None) or 0, set(every_word(setup.method, self._hyper))
         is_sampling = getattr(problem, "stochastic", True) and operations & STOCHASTIC_OPERATIONS
-        if is_sampling and not (batch and hasattr(problem, "offsets")):
+        samples = total_samples(problem)
+        if is_sampling and not (batch and math.isfinite(samples)):
             raise UsageError(f"{problem.name} has no known number of samples, and so no epochs; draw against steps.")
         if operations & UNCOUNTED_WORK or (is_sampling and "full_grad" in operations):
             raise UsageError(f"the steps of {setup.method.name} read varying numbers of samples; draw against steps.")
@@ -159,4 +160,4 @@ class Meter:
         workers = self._history.settings.get("sampled") or problem.n
         if not is_sampling or not getattr(setup.problem, "stochastic", True):
             return gradients * workers / problem.n
-        return gradients * workers * setup.batches * batch / vars(problem)["offsets"][-1]
+        return gradients * workers * setup.batches * batch / samples

@@ -17,7 +17,7 @@ from verify_rates._plots.data import Frame
 from verify_rates._pricing.axes import Axis
 from verify_rates._pricing.messages import Messages
 from verify_rates._pricing.settings import BATCHES, DELTA, Choice, batches_of, hyper_parameters
-from verify_rates._pricing.values import as_numbers
+from verify_rates._pricing.values import MAX_STEPS, as_numbers
 from verify_rates._pricing.workload import format_model_size
 from verify_rates._runs import problem_facts
 from verify_rates._tuning.caches import make_entrant
@@ -44,6 +44,7 @@ from verify_rates.theory._notation.units import (
     size_bytes,
     with_prefix,
 )
+from verify_rates.theory._timeline.communication_rounds import RoundCount, count_rounds
 
 # function gaps below this share of the first one are left out: rounding (1e-14 of f) would be 1e-4 of them and more
 SHOWN = 1e-10
@@ -177,7 +178,7 @@ def data_methods(
     winners = []
     for entry, subject in zip(compared, subjects, strict=True):
         progress(f"running {entry['label']}")
-        winners.append(_tuned(entry, subject, grid))
+        winners.append(_tuned(entry, subject, grid, rounds))
     shown = _shown_rounds(rounds, records)
     curves = [winner.columns(shown, bits) for winner in winners]
     parameters = {
@@ -304,7 +305,22 @@ def _subject(entry: Entry, task: Task, plan: Plan) -> Entrant:
         task = task.with_full_pass(plan.batches)
     subject = make_entrant(_checked(entry), task, replace(plan, network=network, runs=runs))
     _first_step(entry, subject, [1.0], subject.mildest)
-    return subject
+    return _with_limit_in_periods(subject)
+
+
+def _with_limit_in_periods(subject: Entrant) -> Entrant:
+    """The tuner cuts its runs after a number of periods, and a period may have more or fewer rounds than one."""
+    rounds, choice = subject.plan.most_rounds, subject.mildest
+    (steps,) = _count_rounds(subject, choice).steps_for(np.array([rounds]))
+    periods = steps / subject.runner.steps_per_round(subject.complete(choice))
+    if math.isnan(periods) or subject.entry.tosses_coins or periods == rounds:
+        return subject
+    return replace(subject, plan=replace(subject.plan, most_rounds=math.ceil(periods)))
+
+
+def _count_rounds(subject: Entrant, choice: Choice) -> RoundCount:
+    method = subject.entry.method
+    return count_rounds(method, method.hypers(gamma=1.0, **hyper_parameters(subject.complete(choice))), MAX_STEPS)
 
 
 def _first_step(entry: Entry, subject: Entrant, grid: Sequence[float], choice: Choice) -> float:
@@ -329,7 +345,7 @@ def _unit(problem: Oracle) -> float:
 # --- the runs ---------------------------------------------------------------------------------------------------------
 
 
-def _tuned(entry: Entry, subject: Entrant, grid: Sequence[float]) -> _Tuned:
+def _tuned(entry: Entry, subject: Entrant, grid: Sequence[float], rounds: int) -> _Tuned:
     first = partial(_first_step, entry, subject, grid) if len(grid) or "gamma" in entry else None
     tuner = Tuner(subject, first=first, is_final="gamma" in entry)
     measured = tuner if "gamma" in entry else ValueTuner(subject, tuner, first)
@@ -342,7 +358,7 @@ def _tuned(entry: Entry, subject: Entrant, grid: Sequence[float]) -> _Tuned:
     tuned = {setting.label: choice[setting.name] for setting in lattice.settings if setting.is_tuned}
     if "gamma" not in entry:
         tuned |= subject.open_values_at(choice)
-    return _Tuned(entry, subject, choice, tuned, found.gamma, found.convergence.steps)
+    return _Tuned(entry, subject, choice, tuned, found.gamma, found.convergence.steps, rounds)
 
 
 @dataclass(frozen=True)
@@ -355,6 +371,7 @@ class _Tuned:
     tuned: Mapping[str, float]
     gamma: float
     steps: float
+    most_rounds: int  # that the figure shows
 
     @property
     def label(self) -> str:
@@ -374,43 +391,50 @@ class _Tuned:
         return {**self.entry, "label": self.label, "hyper": self.hyper, **{k: v for k, v in marks.items() if v}}
 
     @cached_property
-    def steps_per_round(self) -> float:
-        """Coins make it a fraction."""
-        method = self.subject.entry.method
-        return float(method.rounds(method.hypers(gamma=1.0, **self.hyper)))
+    def round_count(self) -> RoundCount:
+        return _count_rounds(self.subject, self.choice)
+
+    @cached_property
+    def round_ends(self) -> np.ndarray:
+        """The steps after 0, 1, 2, ... rounds.  Coins make them fractions, and a round that never comes has NaN."""
+        return self.round_count.steps_for(np.arange(self.most_rounds + 1))
 
     @property
     def rounds(self) -> float:
         """To the target; NaN if the figure ends before."""
-        rounds = float(np.ceil(self.steps / self.steps_per_round))
-        return rounds if rounds <= self.subject.plan.most_rounds else math.nan
+        if not self.steps <= np.nanmax(self.round_ends):
+            return math.nan
+        return float(np.searchsorted(self.round_ends, self.steps))
 
     @cached_property
     def gaps(self) -> np.ndarray:
         """(seeds, rounds + 1) of the seeds that have measured it, at the start and after every round."""
         subject, runner = self.subject, self.subject.runner
         settings = Choice(subject.complete(self.choice))
-        ends = np.round(np.arange(subject.plan.most_rounds + 1) * self.steps_per_round).astype(int)
+        ends = np.round(np.nan_to_num(self.round_ends)).astype(int)
         every = int(np.gcd.reduce(ends))
         seeds = runner.count_seeds(subject.task, settings, 1, fresh=True)
-        record = runner.record(subject.task, Run(settings, self.gamma, int(ends[-1]), every, seeds, FRESH_SEED_OFFSET))
+        record = runner.record(
+            subject.task, Run(settings, self.gamma, int(ends.max()), every, seeds, FRESH_SEED_OFFSET)
+        )
         gaps = record.values[:, ends // every]
+        gaps[:, np.isnan(self.round_ends)] = math.nan
         if record.drifts:  # the mean of workers that drift apart may still converge
             gaps[:, 1:] = math.nan
         return gaps
 
     def costs(self, bits: str = "up") -> _Costs:
         """Of a late round."""
-        costs = self.subject.costs
-        sent, received = (self.steps_per_round * one for one in costs.bits_per_step(self.choice))
-        seconds = self.steps_per_round * costs.seconds_per_step(self.subject.plan.links[0], self.choice)
+        costs, steps = self.subject.costs, self.round_count.late_steps_per_round
+        sent, received = (steps * one for one in costs.bits_per_step(self.choice))
+        seconds = steps * costs.seconds_per_step(self.subject.plan.links[0], self.choice)
         return _Costs(sent * (bits != "down") + received * (bits != "up"), seconds, sent, received)
 
     def columns(self, shown: np.ndarray, bits: str) -> dict[str, np.ndarray | float]:
         costs, link = self.subject.costs, self.subject.plan.links[0]
         resolved = np.isfinite(self.gaps) & (self.gaps > SHOWN * self.gaps[:, :1])
         gaps = np.where(resolved, self.gaps, math.nan)[:, shown]
-        steps = shown * self.steps_per_round
+        steps = np.fmax.accumulate(self.round_ends)[shown]
         sent, received = costs.bits(self.choice, steps)
         return {
             "rounds": shown.astype(float),
@@ -439,9 +463,9 @@ def _headline(winners: Sequence[_Tuned]) -> str:
     if arrived := [winner for winner in winners if math.isfinite(winner.rounds)]:
         first = min(arrived, key=lambda winner: winner.rounds)
         return f"fewest rounds to the target: {first.rounds:.0f}, by {first.label[:MAX_LABEL]}"
-    task, plan = winners[0].subject.task, winners[0].subject.plan
+    task = winners[0].subject.task
     error = MEASURES[task.error].description
-    return f"no method cuts the {error} to {task.target:g} of its start in {plan.most_rounds} rounds"
+    return f"no method cuts the {error} to {task.target:g} of its start in {winners[0].most_rounds} rounds"
 
 
 def _setting(task: Task, rounds: int, network: Mapping[str, float], bits: str) -> list[str]:

@@ -185,6 +185,8 @@ def _make_curve(series: _Series, unit: str, band_seeds: int) -> Curve:
     runs = series.runs
     ends = runs.steps % steps_per_round(setup_of(runs)) == 0
     ends |= ends.sum() < 2
+    if unit == "rounds":  # coins or growing rounds may put records before the end of the first one
+        ends &= (runs.steps == 0) | ~(series.convert(runs.steps, unit) < 1)
     costs, errors = series.convert(runs.steps[ends], unit), runs.values[series.drawn.measure][:, ends]
     if np.isnan(costs).any():
         raise Unsupported(f"the {unit} of {series.record.title}, which cannot be counted; choose another axis")

@@ -1,0 +1,231 @@
+"""Count the communication rounds of a run: the steps in which the workers send something.
+
+``method.rounds`` is another quantity, the period that proofs and the tuner follow.  The two agree for local SGD.  But
+Gossip-PGA talks in every step of its period, and the rounds of AET-SGD grow.
+
+1. A step counts once, however many vectors it sends.  If a coin decides, it counts with that probability.
+2. Fragments of the model that are sent in turn within a period count as one round together, as in Streaming DiLoCo.
+3. A method that never sends, such as one for a single machine, keeps one round for each period.
+
+The operations of a step say whether it sends.  We read them until they repeat, and extend the count from there.
+"""
+
+from __future__ import annotations
+
+import math
+from contextlib import suppress
+from typing import NamedTuple
+
+import numpy as np
+
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._caching.step_cache import cached_by_step
+from verify_rates.solvers._start_and_rounds import SENDING, possible_words
+from verify_rates.solvers._step_inspection import paths_at
+from verify_rates.solvers._tracing.graph import Graph, Hyper, Path
+from verify_rates.solvers._tracing.time_dependence import Clock, clock_of, horizon_of
+from verify_rates.solvers.method import Method, at
+from verify_rates.solvers.words import Kind
+from verify_rates.theory._timeline.tasks.periods import SOME_STEP, TOO_LATE
+from verify_rates.theory._timeline.warm_up import messages_by_step
+
+MAX_COUNTED_STEPS = 20_000  # of a method whose steps never repeat; later ones count like the last of these
+MAX_WARM_UP = 10**6  # steps of it that are counted; the rounds after a longer one are unknown
+DECIMALS = 9  # of a count; later ones are rounding errors, which must not take a round away
+Fragments = frozenset[tuple[int, int]]  # each is the k-th of so many equal parts of the model
+WHOLE: Fragments = frozenset({(0, 1)})
+
+
+class RoundCount(NamedTuple):
+    """``totals[t]`` are the rounds after t steps.  A round of a ``period`` that is under way counts in part.
+
+    The last ``repeated`` steps repeat for ever.  If there are none, later rounds are unknown.
+    """
+
+    totals: np.ndarray
+    period: int
+    repeated: int
+
+    def after(self, steps: np.ndarray) -> np.ndarray:
+        """Return the rounds after these finite numbers of steps; NaN where they are unknown."""
+        last = len(self.totals) - 1
+        repeats = np.ceil(np.maximum(steps - last, 0) / self.repeated) if self.repeated else 0
+        counted = np.interp(steps - repeats * self.repeated, np.arange(last + 1), self.totals, right=math.nan)
+        return np.round(counted + repeats * self._repeated_rounds, DECIMALS)
+
+    def steps_for(self, rounds: np.ndarray) -> np.ndarray:
+        """Return the steps with which these rounds end; NaN for those that never do.
+
+        The last round of a period includes the local steps that follow it.
+        """
+        gain = self._repeated_rounds
+        repeats = np.ceil(np.round(np.maximum(rounds - self.totals[-1], 0) / gain, DECIMALS)) if gain else 0
+        totals, first_steps = np.unique(self.totals, return_index=True)
+        counted = np.interp(np.round(rounds - repeats * gain, DECIMALS), totals.round(DECIMALS), first_steps)
+        steps = np.round(counted + repeats * self.repeated, DECIMALS)
+        period_ends = self.period * np.ceil(steps / self.period)
+        steps = np.where(self.after(period_ends) == rounds, period_ends, steps)
+        return np.where(self.after(np.ceil(steps)) >= rounds, steps, math.nan)
+
+    @property
+    def late_steps_per_round(self) -> float:
+        """On average, once the steps repeat.  If they then send nothing, it is the length of a period."""
+        return round(self.repeated / self._repeated_rounds, DECIMALS) if self._repeated_rounds else self.period
+
+    @property
+    def _repeated_rounds(self) -> float:
+        return float(self.totals[-1] - self.totals[-1 - self.repeated])
+
+
+def count_rounds(method: Method, hyper: Hyper, steps: float, run_steps: int = 0) -> RoundCount:
+    """Count the rounds of at least so many steps.  The first ``run_steps`` are exact even if the steps never repeat.
+
+    >>> from verify_rates.solvers.method import get_method
+    >>> aet = get_method("aet_sgd")  # with rounds of 10, 20, 30, ... steps
+    >>> count_rounds(aet, aet.hypers(gamma=0.1, warmup=550), 280).after(np.array([30, 280])).tolist()
+    [2.0, 7.0]
+    """
+    if "gamma" in hyper._fields:  # its schedule may end sooner
+        hyper = hyper._replace(gamma=SOME_STEP)
+    steps = max(1, math.ceil(steps))
+    if lengths := [len(value) for value in hyper if isinstance(value, list)]:
+        return _from_shares(_read_shares(method, hyper, min(steps, *lengths)), period=1, repeated=0)
+
+    clock = clock_of(method.program, hyper)
+    may_send_later = clock.branches_drift and not possible_words(method).isdisjoint(SENDING)
+    if not (may_send_later or any(map(_sending_nodes, clock.graphs.values()))):
+        return _at_even_pace(method.rounds(hyper))
+    if clock.branches_drift:
+        counted = min(steps, max(run_steps, min(MAX_COUNTED_STEPS, clock.end)))
+    elif clock.period > MAX_COUNTED_STEPS:
+        return _of_long_period(method, hyper, clock)
+    else:
+        counted = min(clock.period * math.ceil(min(steps, MAX_WARM_UP) / clock.period), _settled(method, hyper, clock))
+    return _count(method, hyper, int(counted), horizon_of(method.program))
+
+
+def _settled(method: Method, hyper: Hyper, clock: Clock) -> int:
+    """Return the end of a period that all later ones repeat."""
+    periods = math.ceil(max(clock.turns) / clock.period) + 2 if clock.turns else 1
+    if _may_average_known_vectors(method, clock):  # what is left to send must first pass through the queues
+        periods += 2 + int(getattr(hyper, "tau", 0))
+    return periods * clock.period
+
+
+@cached_by_step
+def _count(method: Method, hyper: Hyper, steps: int, horizon: float) -> RoundCount:
+    """The ``horizon`` is a part of the cache's key, since the clock depends on it."""
+    clock = clock_of(method.program, hyper)
+    if clock.branches_drift:
+        shares = _read_shares(method, hyper, steps)
+        return _from_shares(shares, period=1, repeated=len(shares) // 2 // clock.period * clock.period)
+    shares = _read_shares(method, hyper, steps, period=clock.period)
+    is_settled = steps == _settled(method, hyper, clock)
+    if is_settled and not shares.any():  # as with a coin of the probability 0
+        return _at_even_pace(method.rounds(hyper))
+    return _from_shares(shares, clock.period, repeated=clock.period if is_settled else 0)
+
+
+def _at_even_pace(steps_per_round: float) -> RoundCount:
+    return RoundCount(np.array([0, 1 / steps_per_round]), period=1, repeated=1)
+
+
+def _of_long_period(method: Method, hyper: Hyper, clock: Clock) -> RoundCount:
+    """Only both ends of the period were read.  They are trusted if one of their steps sends, or all do."""
+    shares = [_share_of_step(method, hyper, t) for t in clock.times]
+    if not clock.turns and sum(shares) in (1, len(shares)):
+        return _at_even_pace(clock.period if sum(shares) == 1 else 1)
+    return _from_shares(_read_shares(method, hyper, MAX_COUNTED_STEPS), period=1, repeated=0)
+
+
+def _from_shares(shares: np.ndarray, period: int, repeated: int) -> RoundCount:
+    totals, times = np.concatenate([[0], np.cumsum(shares)]), np.arange(len(shares) + 1)
+    ends = np.union1d(np.flatnonzero(shares) + 1, times[::period])
+    return RoundCount(np.interp(times, ends, totals[ends]), period, repeated)
+
+
+# --- what each step sends ---------------------------------------------------------------------------------------------
+
+
+def _read_shares(method: Method, hyper: Hyper, steps: int, period: int | None = None) -> np.ndarray:
+    """Return the rounds in each of the first steps, as far as the step is defined.
+
+    With a ``period``, only the first one and those around a turn are read, since the others repeat them.
+    """
+    clock = clock_of(method.program, at(hyper, 0))
+    telling = {t // period for t in clock.times} if period else set()
+    shares: list[float] = []
+    with suppress(*TOO_LATE):
+        for t in range(steps):
+            if period and t // period not in telling:
+                shares.append(shares[t - period])
+            else:
+                shares.append(_share_of_step(method, hyper, t))
+    if _may_average_known_vectors(method, clock) and len(shares) <= MAX_COUNTED_STEPS:
+        with suppress(Unsupported, UsageError):  # the time line cannot follow every step
+            return _with_messages(method, hyper, np.array(shares))
+    return np.array(shares)
+
+
+def _with_messages(method: Method, hyper: Hyper, shares: np.ndarray) -> np.ndarray:
+    """Drop the rounds in which the time line has no message."""
+    by_step = messages_by_step(method, hyper, len(shares), changing=False)
+    messages = np.array([sum(one.times for one in sent) for sent in by_step])
+    # The first exchange may carry only the start, which all workers know.  A run's bits count it, so it is a round.
+    messages[np.flatnonzero(shares)[:1]] = 1
+    return np.minimum(shares, messages)
+
+
+def _may_average_known_vectors(method: Method, clock: Clock) -> bool:
+    """A user's local step may ask for a mean that the last round has brought already, which needs no message.
+
+    Only the slower time line sees that.  A test holds our own methods against it.
+    """
+    return not method.program.ours and sum(bool(_sending_nodes(graph)) for graph in clock.graphs.values()) > 1
+
+
+def _share_of_step(method: Method, hyper: Hyper, t: int) -> float:
+    share = 0.0
+    for path in paths_at(method, hyper, t):
+        if fragments := _sent_fragments(path):
+            of_model = sum(1 / count for _, count in fragments)
+            # A period is at least one round, also if it sends only a part of the model.
+            of_round = 1.0 if of_model >= 1 else min(1.0, max(of_model, 1 / method.rounds(at(hyper, t))))
+            share += _probability(path) * of_round
+    return share
+
+
+def _probability(path: Path) -> float:
+    graph, numbers = path
+    coins = [graph.nodes[i] for i in graph.decisions if graph.nodes[i].op == "chance"]
+    return math.prod(numbers[coin.args[0]] if coin.value else 1 - numbers[coin.args[0]] for coin in coins)
+
+
+def _sending_nodes(graph: Graph) -> list[int]:
+    """Return the places of the operations that send.  The gradient of f at a shared point is a mean too."""
+    if _sending_nodes not in graph.notes:
+        nodes = graph.nodes
+        graph.notes[_sending_nodes] = [
+            i
+            for i, node in enumerate(nodes)
+            if (node.op in SENDING and nodes[node.args[0]].type is not Kind.SHARED)
+            or (node.op == "grad_of" and node.type is Kind.SHARED and nodes[node.args[1]].value == "f")
+        ]
+    return graph.notes[_sending_nodes]
+
+
+def _sent_fragments(path: Path) -> Fragments:
+    """Return the parts of the model that this path sends.  A vector is a fragment if it is made of fragments alone."""
+    graph, numbers = path
+    sending = _sending_nodes(graph)
+    if not sending or "part" not in graph.words:
+        return WHOLE if sending else frozenset()
+    covered: list[Fragments] = []  # by each node
+    for op, args, kind, _ in graph.nodes:
+        if op == "part":
+            covered.append(frozenset({(numbers[args[1]], numbers[args[2]])}))
+        elif isinstance(kind, Kind):
+            covered.append(frozenset().union(*(covered[a] for a in args)) or WHOLE)
+        else:
+            covered.append(frozenset())
+    return frozenset().union(*(covered[i] for i in sending))
