@@ -304,8 +304,9 @@ def _entries(made: BaseCompressor, d: int, words: tuple[str, ...]) -> int:
     """
     if not is_own(made) and (known := mask_entries(made, d)) is not None:
         return known
-    if d <= LONGEST_MASK and {"masked", "outside"} & set(words):
-        return int(np.count_nonzero(made(np.ones((1, d)), [np.random.default_rng(0)])))
+    length = getattr(made, "_piece_length", d)  # a user's compressor on a larger model works on pieces of it
+    if length <= LONGEST_MASK and {"masked", "outside"} & set(words):
+        return round(np.count_nonzero(made(np.ones((1, length)), [np.random.default_rng(0)])) * d / length)
     if "masked" in words:
         raise UsageError(
             f"the mask of {made.name} has no formula, so d must be at most {LONGEST_MASK:,}; topk and randk take any d."

@@ -79,19 +79,15 @@ class Costs:
 
     Attributes
     ----------
-    pieces : the model is sent in so many vectors of the network's size; 1 but for a user's own compressor.
     measured_deltas : if the length of a message depends on the data, the delta at which top-k would send as many bits.
     refusal : the first error that the time line has raised, for the case that it refuses every choice.
     """
 
-    def __init__(
-        self, method: Method, network: Network, complete: Callable[[Choice], Settings], pieces: float = 1
-    ) -> None:
+    def __init__(self, method: Method, network: Network, complete: Callable[[Choice], Settings]) -> None:
         self._method = method
         # Low-rank messages keep the share that they have in the runs, whatever tensors the timed model has.
         self._base_network = network.replace(shapes=())
         self._complete = cache(complete)
-        self.pieces = pieces
         self.measured_deltas: dict[Choice, float] = {}
         self.refusal: UsageError | None = None
         self._networks: dict[Link, Network] = {}
@@ -101,13 +97,9 @@ class Costs:
         self._early_seconds_by_step: dict[tuple[Link, Choice], np.ndarray] = {}
 
     def network(self, link: Link, batches: int = 1) -> Network:
-        """Return the network at this latency and bandwidth.
-
-        Sending k pieces is timed as one at 1/k of the bandwidth.
-        """
+        """Return the network at this latency and bandwidth."""
         if link not in self._networks:
-            bandwidth = link.bandwidth if self.pieces == 1 else link.bandwidth / self.pieces
-            self._networks[link] = self._base_network.replace(latency=link.latency, bandwidth=bandwidth)
+            self._networks[link] = self._base_network.replace(latency=link.latency, bandwidth=link.bandwidth)
         return self._networks[link].with_batches(batches)
 
     def seconds_per_step(self, link: Link, choice: Choice) -> float:
@@ -198,12 +190,12 @@ class Costs:
             **named,
         )
         assert late.up_per_step is not None and late.down_per_step is not None  # counted messages are timed like top-k
-        return self.pieces * late.up_per_step, self.pieces * late.down_per_step
+        return late.up_per_step, late.down_per_step
 
     def bits(self, choice: Choice, steps: np.ndarray) -> Bits:
         """Return the bits that a worker has sent and received after each of these numbers of steps."""
         early = np.minimum(steps, self.warm_up(choice).steps).astype(int)
-        early_bits = self.pieces * self._early_bits(choice, early.max()).cumsum(axis=0)[early]
+        early_bits = self._early_bits(choice, early.max()).cumsum(axis=0)[early]
         late_bits = np.outer(steps - early, self.bits_per_step(choice))
         up, down = (early_bits + late_bits).T
         return Bits(up, down)

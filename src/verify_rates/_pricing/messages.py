@@ -45,6 +45,7 @@ class Messages:
     is_counted : the length of a message depends on the data, so the runs count it.
     meant : the delta that its text asks for, as 0.01 for "topk:1%".  A small problem may have to round that.
     shapes : of the model's tensors, if the problem has layers.
+    length : the dimension of the problem that is run.
     """
 
     compressor: Compressor
@@ -53,6 +54,7 @@ class Messages:
     is_counted: bool = False
     meant: float | None = None
     shapes: Shapes = ()
+    length: int = 0
 
     @classmethod
     def of(cls, given: str | Compressor, d: int, is_mask: bool = False, shapes: Shapes = ()) -> Messages:
@@ -83,8 +85,9 @@ class Messages:
         # On a model with tensors, top-k in blocks works on square tiles of each tensor.
         tiled = compressor_on(shapes, given, d)
         if isinstance(tiled, InTiles) and not is_tuned:
-            return cls(tiled, is_mask=is_mask)
-        return cls(compressor, is_tuned, is_mask, is_counted=compressor.bits(d) is None, meant=meant, shapes=shapes)
+            return cls(tiled, is_mask=is_mask, length=d)
+        is_counted = compressor.bits(d) is None
+        return cls(compressor, is_tuned, is_mask, is_counted, meant=meant, shapes=shapes, length=d)
 
     @property
     def is_sparse(self) -> bool:
@@ -134,7 +137,16 @@ class Messages:
             return None
         if self.is_counted:
             return get_compressor(f"topk:{max(1, round(fraction * entries))}")
+        if self.is_in_pieces(entries):
+            return InPieces(self.at(self.length, fraction), self.length, entries)
         return self.at(entries, fraction)
+
+    def is_in_pieces(self, entries: int) -> bool:
+        """Return whether a model with so many entries is sent in pieces as long as the problem's vectors.
+
+        Nobody knows which fraction a user's compressor keeps of a longer vector.
+        """
+        return is_own(self.compressor) and not self.is_counted and entries != self.length
 
     def delta_in_bound(self, d: int, fraction: float, unbiased: bool) -> float | None:
         """Return the delta with which a bound covers the compressor; None if it is outside the bound's class.
@@ -185,6 +197,11 @@ class InPieces(BaseCompressor):
         """The entries of a mask, if the compressor names them."""
         kept = getattr(self.single, "k", None)
         return kept and round(kept * self.entries / self.length)
+
+    @property
+    def _piece_length(self) -> int:
+        """``traffic`` counts the entries of a mask without a formula on one piece."""
+        return self.length
 
     def rows(self, v: np.ndarray, gens: Sequence[np.random.Generator], xp: ModuleType) -> np.ndarray:
         padded = np.pad(v, ((0, 0), (0, -v.shape[1] % self.length)))

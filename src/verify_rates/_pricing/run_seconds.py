@@ -17,7 +17,7 @@ import numpy as np
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, READERS, Link
 from verify_rates._pricing.bandwidth_trace import STARTS, read_recording, require_fixed_speeds
 from verify_rates._pricing.costs import describe_exchange
-from verify_rates._pricing.messages import InPieces, Messages
+from verify_rates._pricing.messages import Messages
 from verify_rates._pricing.number_formats import format_number, format_quantity
 from verify_rates._pricing.settings import Choice
 from verify_rates._pricing.speeds import Speeds, read_speeds
@@ -140,7 +140,7 @@ class RunClock:
             raise UsageError(f"a trace times methods with a learning rate gamma, and {self._method.name} has none.")
         settings = at(self._method.hypers(**self._hyper), 0)._asdict()
         del settings["gamma"]
-        return TraceCosts(self._method, self._network, lambda _: settings, 1, self._recording)
+        return TraceCosts(self._method, self._network, lambda _: settings, self._recording)
 
     def to_dict(self) -> dict[str, object]:
         """Return the network as it was given, and the batches of a gradient if they are several."""
@@ -362,14 +362,11 @@ def _arguments(setup: Setup, network: Mapping[str, Any]) -> dict[str, Any]:
     if isinstance(compressor, TwoWay) or compressor.bits(d) is None:  # the time line says what it needs for these
         return given | {"compressor": compressor}
 
-    entries = entries_of(given["size"])
-    if is_own(compressor) and entries != d:
-        return given | {"compressor": InPieces(compressor, d, entries)}
-    if is_own(compressor) or isinstance(compressor, ByTensor):
+    if isinstance(compressor, ByTensor):
         return given | {"compressor": compressor}
     messages = Messages.of(compressor, d)
     (share,) = messages.nearest_deltas(d, wanted=[]) if messages.is_sparse else (1.0,)
-    return given | {"compressor": messages.for_time_line(entries, share) or "identity"}
+    return given | {"compressor": messages.for_time_line(entries_of(given["size"]), share) or "identity"}
 
 
 def link_in_words(networks: Sequence[object]) -> str:

@@ -40,14 +40,9 @@ class TraceCosts(Costs):
     """Simulates the first steps on the trace.  Any further ones take the mean time of the later half of these."""
 
     def __init__(
-        self,
-        method: Method,
-        network: Network,
-        complete: Callable[[Choice], Settings],
-        pieces: float,
-        recording: Recording,
+        self, method: Method, network: Network, complete: Callable[[Choice], Settings], recording: Recording
     ) -> None:
-        super().__init__(method, network, complete, pieces)
+        super().__init__(method, network, complete)
         self._recording = recording
         self._mean_seconds: dict[tuple[Link, Choice], np.ndarray] = {}
         self._questions: dict[tuple[Link, Choice], Question] = {}
@@ -99,8 +94,7 @@ class TraceCosts(Costs):
         """Yield for each start the seconds of the first 0, 1, 2, ... steps."""
         question = self.time_line(link, choice)
         program = self._task_list(question, choice, steps)
-        # A model that is sent in k pieces is timed as one piece at 1/k of the bandwidth.
-        trace = self._recording.scaled_to(link._replace(bandwidth=link.bandwidth / self.pieces))
+        trace = self._recording.scaled_to(link)
         return (seconds_along(program, question.costs, trace, start, steps) for start in self._recording.starts)
 
     def time_line(self, link: Link, choice: Choice) -> Question:

@@ -36,8 +36,7 @@ class AsynchronousCosts(Costs):
     that the user has given tau.
 
     With ``reweights``, the server weighs each update by how seldom its worker arrives.  A ``Choice`` has the tuned
-    settings, such as K and the batch, and ``complete`` adds the other hyper-parameters.  The model is sent in so many
-    ``pieces``, which is usually 1.
+    settings, such as K and the batch, and ``complete`` adds the other hyper-parameters.
     """
 
     def __init__(
@@ -45,13 +44,12 @@ class AsynchronousCosts(Costs):
         method: Method,
         network: Network,
         complete: Callable[[Choice], Settings],
-        pieces: float,
         times: RandomTimes,
         link: Link,
         has_tau: bool,
         reweights: bool,
     ) -> None:
-        super().__init__(method, network, complete, pieces)
+        super().__init__(method, network, complete)
         self._times = times
         self._link = link
         self._has_tau = has_tau
@@ -113,5 +111,5 @@ class AsynchronousCosts(Costs):
         # Each update, also a dropped one, is answered with the n - 1 messages that its worker has missed on average.
         download = upload._replace(summands=max(1, n - 1))
         updates_per_round = choice[BUFFER] / (1 - self.timing(self._link, choice).dropped)
-        transfers = self.pieces * updates_per_round / n / self._steps_per_round(choice)  # of one worker in one step
+        transfers = updates_per_round / n / self._steps_per_round(choice)  # of one worker in one step
         return transfers * costs.bits(upload), transfers * costs.bits(download)

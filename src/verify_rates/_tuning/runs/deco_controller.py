@@ -221,7 +221,7 @@ class _AdaptiveCosts(TraceCosts):
     """Reads the seconds and the bits from the courses, which have timed their steps on the trace."""
 
     def __init__(self, entrant: AdaptiveDeco) -> None:
-        super().__init__(entrant.method_as_run, entrant._network, entrant.complete, 1, entrant.recording)
+        super().__init__(entrant.method_as_run, entrant._network, entrant.complete, entrant.recording)
         self._entrant = entrant
 
     def _steps_to_simulate(self, choice: Choice, steps: float) -> int:

@@ -32,7 +32,7 @@ from verify_rates._pricing.settings import (
     delta_setting,
 )
 from verify_rates._pricing.trace_costs import TraceCosts
-from verify_rates._pricing.workload import STOCHASTIC_OPERATIONS, batches_of_gradient, format_model_size
+from verify_rates._pricing.workload import STOCHASTIC_OPERATIONS, batches_of_gradient
 from verify_rates._tuning.question.entries import DELAY, Entry, choose_compressor, read_entry
 from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.task import Task
@@ -45,12 +45,9 @@ from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._hyper.open_values import first_value, tied_value
 from verify_rates.solvers._models import method_on
 from verify_rates.solvers._tensors import shapes_of
-from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import Method, _BuiltIn, get_method
-from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import Network
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
-from verify_rates.theory._timeline.symbolic_timeline import entries_of
 
 SGD = _BuiltIn("gd")
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
@@ -161,7 +158,6 @@ class Entrant:
             self.method_as_run,
             self._network,
             self.complete,
-            self._pieces,
             times=RandomTimes(compute_times, self.full_gradient_batches, self.plan.bandwidths),
             link=self.link or self.plan.links[0],
             has_tau=DELAY in {*self.entry.fixed, *self.entry.lists},
@@ -171,8 +167,8 @@ class Entrant:
     def costs_with(self, complete: Callable[[Choice], Settings]) -> Costs:
         """Return a cost model in which ``complete`` adds the other hyper-parameters to a choice."""
         if self.plan.recording:  # a bandwidth trace
-            return TraceCosts(self.method_as_run, self._network, complete, self._pieces, self.plan.recording)
-        return Costs(self.method_as_run, self._network, complete, self._pieces)
+            return TraceCosts(self.method_as_run, self._network, complete, self.plan.recording)
+        return Costs(self.method_as_run, self._network, complete)
 
     @cached_property
     def method_as_run(self) -> Method:
@@ -185,23 +181,10 @@ class Entrant:
         return batches_of_gradient(self.task.problem, self.entry.operations)
 
     @cached_property
-    def _pieces(self) -> float:
-        """The number of pieces in which the timed model is sent.
-
-        Nobody knows which fraction a user's compressor keeps of a longer vector.  So it gets pieces as long as the
-        problem's vectors.
-        """
-        if self.messages and is_own(self.messages.compressor) and not self.messages.is_counted:
-            return entries_of(self.plan.network["size"]) / self.task.problem.d
-        return 1
-
-    @cached_property
     def _network(self) -> Network:
         """The first network of the plan, with this method's workers, batches and messages."""
         problem, link = self.task.problem, self.plan.links[0]
         given = {**self.plan.network, **self.plan.worker_options(self.entry)}
-        if self._pieces != 1:
-            given["size"] = format_model_size(problem.d, units.number_bytes(given["size"]))
         network = Network(**given, latency=link.latency, bandwidth=link.bandwidth, n=problem.n)
         if self.plan.random_times:
             network = network.with_random_times(self.plan.random_times, self.plan.bandwidths)
