@@ -17,11 +17,14 @@ def random_quarter_of_entries(v, gen):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "network", "bits_an_entry"),
-    [("ef_sgd", {"collective": "gloo"}, 2 * 7 / 8 * 32), ("loscar(H=2, Q=1)", {}, 32 / 4 / 2)],
+    [
+        ("ef_sgd(compressor=random_quarter_of_entries)", {"collective": "gloo"}, 2 * 7 / 8 * 32),
+        ("loscar(H=2, Q=1, compressor=random_quarter_of_entries)", {}, 32 / 4 / 2),
+    ],
     ids=["latencies that grow with the size", "a mask without a formula"],
 )
 def test_a_step_costs_the_same_in_a_comparison_and_in_its_experiment(method, network, bits_an_entry):
-    task = {"problem": "quadratic(d=8, mu=0.5)", "workers": 8, "compressor": random_quarter_of_entries}
+    task = {"problem": "quadratic(d=8, mu=0.5)", "workers": 8}
     result = vr.compare(method, **task, **NETWORK, **network, worst_case=False, engine="numpy", jobs=1)
     (point,) = result.studies[0].points
     assert point.tuned / point.tuned_steps == pytest.approx(vr.timeline(result.experiment).seconds_per_step)

@@ -20,13 +20,13 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.step_cache import cached_by_step
-from verify_rates.solvers._start_and_rounds import SENDING, possible_words
+from verify_rates.solvers._start_and_rounds import SENDING
 from verify_rates.solvers._step_inspection import paths_at
 from verify_rates.solvers._tracing.graph import Graph, Hyper, Path
 from verify_rates.solvers._tracing.time_dependence import Clock, clock_of, horizon_of
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind
-from verify_rates.theory._timeline.tasks.periods import SOME_STEP, TOO_LATE
+from verify_rates.theory._timeline.tasks.periods import TOO_LATE
 from verify_rates.theory._timeline.warm_up import messages_by_step
 
 MAX_COUNTED_STEPS = 20_000  # of a method whose steps never repeat; later ones count like the last of these
@@ -85,14 +85,14 @@ def count_rounds(method: Method, hyper: Hyper, steps: float, run_steps: int = 0)
     >>> count_rounds(aet, aet.hypers(gamma=0.1, warmup=550), 280).after(np.array([30, 280])).tolist()
     [2.0, 7.0]
     """
-    if "gamma" in hyper._fields:  # its schedule may end sooner
-        hyper = hyper._replace(gamma=SOME_STEP)
+    clock = clock_of(method.program, at(hyper, 0))
+    if isinstance(rates := getattr(hyper, "gamma", None), list) and "gamma" not in clock.deciding:
+        hyper = hyper._replace(gamma=rates[0])  # so that the count goes on where this schedule ends
     steps = max(1, math.ceil(steps))
     if lengths := [len(value) for value in hyper if isinstance(value, list)]:
         return _from_shares(_read_shares(method, hyper, min(steps, *lengths)), period=1, repeated=0)
 
-    clock = clock_of(method.program, hyper)
-    may_send_later = clock.branches_drift and not possible_words(method).isdisjoint(SENDING)
+    may_send_later = clock.branches_drift and Kind.PER_WORKER in method.kinds.values()
     if not (may_send_later or any(map(_sending_nodes, clock.graphs.values()))):
         return _at_even_pace(method.rounds(hyper))
     if clock.branches_drift:

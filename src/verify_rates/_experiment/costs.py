@@ -71,7 +71,8 @@ class Meter:
     def __init__(self, history: History, clock: RunClock | None) -> None:
         self._history, self._clock = history, clock
         self._setup = setup_of(history).as_it_ran()
-        self._hyper = at(self._setup.method.hypers(**self._setup.hyper), 0)
+        self._schedules = self._setup.method.hypers(**self._setup.hyper)
+        self._hyper = at(self._schedules, 0)
 
     def cost(self, steps: float) -> Cost:
         if not math.isfinite(steps):
@@ -105,8 +106,8 @@ class Meter:
         return np.interp(steps, self._history.steps, counts, right=math.nan)
 
     def _rounds(self, steps: np.ndarray) -> np.ndarray:
-        method, run_steps = self._setup.method, int(self._history.steps[-1])
-        return count_rounds(method, method.hypers(**self._setup.hyper), steps.max(), run_steps).after(steps)
+        run_steps = int(self._history.steps[-1])
+        return count_rounds(self._setup.method, self._schedules, steps.max(), run_steps).after(steps)
 
     def _bits(self, steps: np.ndarray) -> np.ndarray:
         if self.has_varying_messages or (self._has_schedule and self._clock is None):

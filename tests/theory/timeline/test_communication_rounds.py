@@ -94,6 +94,12 @@ def test_growing_rounds_of_the_user_are_counted_one_by_one():
     assert rounds_after(at_squares, [80, 81, 400]) == [0, 1, 12]
 
 
+def test_a_schedule_of_the_learning_rate_matters_only_if_it_decides_when_to_send():
+    rates = [1.0] * 4 + [0.1] * 4
+    assert rounds_after(local_steps_with(lambda h, t: h.gamma > 0.5 or (t + 1) % h.H == 0), [8], gamma=rates) == [5]
+    assert rounds_after("local_sgd", [80], gamma=rates, H=4) == [20]
+
+
 def test_a_mean_that_is_known_already_is_no_round():
     """The controls change once in a round, so only the first local step has to average them."""
 
