@@ -26,7 +26,7 @@ from verify_rates.solvers._tracing.graph import Graph, Hyper, Path
 from verify_rates.solvers._tracing.time_dependence import Clock, clock_of, horizon_of
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind
-from verify_rates.theory._timeline.tasks.periods import TOO_LATE
+from verify_rates.theory._timeline.tasks.periods import LATER, TOO_LATE
 from verify_rates.theory._timeline.warm_up import messages_by_step
 
 MAX_COUNTED_STEPS = 20_000  # of a method whose steps never repeat; later ones count like the last of these
@@ -90,7 +90,8 @@ def count_rounds(method: Method, hyper: Hyper, steps: float, run_steps: int = 0)
         hyper = hyper._replace(gamma=rates[0])  # so that the count goes on where this schedule ends
     steps = max(1, math.ceil(steps))
     if lengths := [len(value) for value in hyper if isinstance(value, list)]:
-        return _from_shares(_read_shares(method, hyper, min(steps, *lengths)), period=1, repeated=0)
+        shares = _read_shares(method, hyper, min(steps, *lengths))
+        return _from_shares(_without_known_means(method, hyper, shares), period=1, repeated=0)
 
     may_send_later = clock.branches_drift and Kind.PER_WORKER in method.kinds.values()
     if not (may_send_later or any(map(_sending_nodes, clock.graphs.values()))):
@@ -117,13 +118,31 @@ def _count(method: Method, hyper: Hyper, steps: int, horizon: float) -> RoundCou
     """The ``horizon`` is a part of the cache's key, since the clock depends on it."""
     clock = clock_of(method.program, hyper)
     if clock.branches_drift:
-        shares = _read_shares(method, hyper, steps)
-        return _from_shares(shares, period=1, repeated=len(shares) // 2 // clock.period * clock.period)
-    shares = _read_shares(method, hyper, steps, period=clock.period)
+        return _of_drifting_step(method, hyper, clock, steps)
+    shares = _without_known_means(method, hyper, _read_shares(method, hyper, steps, clock.period))
     is_settled = steps == _settled(method, hyper, clock)
     if is_settled and not shares.any():  # as with a coin of the probability 0
         return _at_even_pace(method.rounds(hyper))
     return _from_shares(shares, clock.period, repeated=clock.period if is_settled else 0)
+
+
+def _of_drifting_step(method: Method, hyper: Hyper, clock: Clock, steps: int) -> RoundCount:
+    """A step that takes t out of the trace, as by ``math.sqrt(t)``, must be traced anew for every t, which is slow.
+
+    Most of these only change their learning rate.  So samples decide whether their rounds repeat, as for the bits.
+    """
+    period = math.lcm(clock.period, max(1, round(method.rounds(hyper))), max(1, round(getattr(hyper, "H", 1))))
+    if any(node.op == "pin" for graph in clock.graphs.values() for node in graph.nodes):
+        shares = _read_shares(method, hyper, steps, period)
+        samples = {*(t for t in LATER if t < len(shares)), *range(len(shares))[-2 * period :]}
+        with suppress(*TOO_LATE):
+            if shares.any() and all(shares[t] == _share_of_step(method, hyper, t) for t in samples):
+                return _from_drifting(_without_known_means(method, hyper, shares), period)
+    return _from_drifting(_without_known_means(method, hyper, _read_shares(method, hyper, steps)), period)
+
+
+def _from_drifting(shares: np.ndarray, period: int) -> RoundCount:
+    return _from_shares(shares, period=1, repeated=len(shares) // 2 // period * period)
 
 
 def _at_even_pace(steps_per_round: float) -> RoundCount:
@@ -161,16 +180,19 @@ def _read_shares(method: Method, hyper: Hyper, steps: int, period: int | None = 
                 shares.append(shares[t - period])
             else:
                 shares.append(_share_of_step(method, hyper, t))
-    if _may_average_known_vectors(method, clock) and len(shares) <= MAX_COUNTED_STEPS:
-        with suppress(Unsupported, UsageError):  # the time line cannot follow every step
-            return _with_messages(method, hyper, np.array(shares))
     return np.array(shares)
 
 
-def _with_messages(method: Method, hyper: Hyper, shares: np.ndarray) -> np.ndarray:
+def _without_known_means(method: Method, hyper: Hyper, shares: np.ndarray) -> np.ndarray:
     """Drop the rounds in which the time line has no message."""
-    by_step = messages_by_step(method, hyper, len(shares), changing=False)
-    messages = np.array([sum(one.times for one in sent) for sent in by_step])
+    clock = clock_of(method.program, at(hyper, 0))
+    if len(shares) > MAX_COUNTED_STEPS or not _may_average_known_vectors(method, clock):
+        return shares
+    try:
+        by_step = messages_by_step(method, hyper, len(shares), changing=False)
+        messages = np.array([sum(one.times for one in sent) for sent in by_step])
+    except (Unsupported, UsageError, *TOO_LATE):  # the time line cannot follow every step
+        return shares
     # The first exchange may carry only the start, which all workers know.  A run's bits count it, so it is a round.
     messages[np.flatnonzero(shares)[:1]] = 1
     return np.minimum(shares, messages)
@@ -181,7 +203,10 @@ def _may_average_known_vectors(method: Method, clock: Clock) -> bool:
 
     Only the slower time line sees that.  A test holds our own methods against it.
     """
-    return not method.program.ours and sum(bool(_sending_nodes(graph)) for graph in clock.graphs.values()) > 1
+    if method.program.ours:
+        return False
+    sending = {tuple(node.op for node in graph.nodes) for graph in clock.graphs.values() if _sending_nodes(graph)}
+    return len(sending) > 1
 
 
 def _share_of_step(method: Method, hyper: Hyper, t: int) -> float:

@@ -94,6 +94,19 @@ def test_growing_rounds_of_the_user_are_counted_one_by_one():
     assert rounds_after(at_squares, [80, 81, 400]) == [0, 1, 12]
 
 
+@pytest.mark.slow
+def test_a_step_that_takes_t_out_of_the_trace_is_read_at_few_times():
+    read = set()
+
+    def periodic(h, t):
+        read.add(int(t))
+        return (t + 1) % h.H == 0
+
+    assert rounds_after(local_steps_with(periodic), [400, 10**6]) == [100, 250_000] and len(read) < 200
+    ending = local_steps_with(lambda h, t: math.log2(t + 1) <= 7 and (t + 1) % h.H == 0)
+    assert rounds_after(ending, [128, 200]) == [32, 32]
+
+
 def test_a_schedule_of_the_learning_rate_matters_only_if_it_decides_when_to_send():
     rates = [1.0] * 4 + [0.1] * 4
     assert rounds_after(local_steps_with(lambda h, t: h.gamma > 0.5 or (t + 1) % h.H == 0), [8], gamma=rates) == [5]
