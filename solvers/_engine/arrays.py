@@ -63,6 +63,15 @@ class ArrayState(Protocol):
     def _make(self, fields: Iterable[object]) -> ArrayState: ...
 
 
+class LeavesWorkersOut(Protocol):
+    """A problem that can compute the gradients of some workers alone."""
+
+    _leaves_workers_out: bool  # with its kind of noise
+
+    def _grads_of_some(self, workers: ndarray, x: ndarray, gens: Generators) -> ndarray:
+        """Their rows of ``grads(x, gens)``.  The generators of all workers advance as they do there."""
+
+
 def to_host(v: ndarray) -> ndarray:
     """An array of any library as a NumPy array."""
     if isinstance(v, ndarray):
@@ -99,9 +108,12 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     downlink: Compressor | None = None  # the server's compressor, if it has its own
     windows: Windows | None = None  # for a step that only passes messages through its queues
     reads: Reads | None = None  # for a step that calls stale
+    idle_plan: Plan | None = None  # of a run whose undrawn workers may be idle
+    foreseen: list[bool] | None = None  # the sample at the end of this round, if it was drawn ahead
 
     reading = "a run"
     keeps_queues: ClassVar[bool] = True  # the queue that ``delay`` returns is the one that its next call gets
+    allows_idle: ClassVar[bool] = True  # its ``grad`` can leave out the workers that are not drawn
 
     def step(self, method: Method, s: ArrayState, h: NamedTuple) -> ArrayState:
         """The next state.
@@ -138,7 +150,21 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     # --- gradients ---
 
     def grad(self, x: ndarray) -> ndarray:
+        if self.idle_plan and not self.exact and (drawn := self._foresee(self.idle_plan)):
+            workers, points = np.flatnonzero(drawn), to_host(x)
+            some = cast(LeavesWorkersOut, self.problem)._grads_of_some(workers, points, self.gens)
+            gradients = np.zeros((self.problem.n, self.problem.d), some.dtype)
+            gradients[workers] = some
+            return self.xp.asarray(gradients)
         return self.problem.grads(x, None if self.exact else self.gens, self.xp)
+
+    def _foresee(self, plan: Plan) -> list[bool] | None:
+        """Draw the round's sample now, unless a record would still show what the other workers compute."""
+        if self.foreseen is None and self.taking_part is None:
+            next_record = plan.records[np.searchsorted(plan.records, self.t, side="right")]
+            if next_record > plan.end_of_round(self.t):
+                self.foreseen = self.drawn_workers(0.0)
+        return self.foreseen
 
     def full_grad(self, x: ndarray) -> ndarray:
         return self.problem.grads(x, None, self.xp)
@@ -276,6 +302,9 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
 
     def drawn_workers(self, p: float) -> list[bool]:
         """Who takes part.  A sample of a fixed size takes each worker with the share of the places that are left."""
+        if foreseen := self.foreseen:
+            self.foreseen = None
+            return foreseen
         if self.reads and self.reads.has_arrivals:
             return self.reads.arrivals
         if self.sampled is None:
@@ -454,6 +483,8 @@ class Run:
     ) -> None:
         self.plan = plan
         self.world = world(plan, seed, xp)
+        is_plain = xp is np or getattr(plan.problem, "runs_on_arrays", False)  # other gradients stay in their library
+        self.world.idle_plan = plan if plan.idle_round and is_plain and self.world.allows_idle else None
         self.t = 0
         self.out = plan.empty_trial()
         self.total = np.zeros(plan.size)

@@ -22,6 +22,7 @@ from verify_rates.solvers.oracle import Oracle
 PROX_GRADIENTS = 25  # that solve one proximal step
 LOOPS_OF_A_MODEL = 3  # a gradient of any other model takes as many calls as so many of a linear one
 TOKEN_WEIGHTS = 700  # a sample without features, such as a token, reads only a part of a large model
+_OF_BUSY_WORKERS = ("workers", "loops", "samples", "dense", "sparse", "packed")  # counts that idle workers lower
 
 
 class Work(NamedTuple):
@@ -155,8 +156,18 @@ def _gradient_work(plan: Plan, seeds: int, layout: Layout | None, *, compiled: b
     elif batch or _all_samples(problem) or is_own(problem) or hasattr(problem, "declared"):
         samples = workers * batch or seeds * _all_samples(problem)
         work = work._replace(loops=LOOPS_OF_A_MODEL * workers, samples=samples, dense=samples * _width(problem))
+    if plan.idle_round:
+        busy = _busy_share(plan)
+        work = work._replace(**{name: busy * getattr(work, name) for name in _OF_BUSY_WORKERS})
     times = PROX_GRADIENTS if "prox" in plan.words else 2 if "grad_pair" in plan.words else 1
     return Work._make(times * count for count in work)
+
+
+def _busy_share(plan: Plan) -> float:
+    """The share of gradients that are computed.  All workers take the steps of a round up to its last record."""
+    rounds, places = np.divmod(plan.records, plan.idle_round)
+    of_all = places[np.diff(rounds, append=math.inf) > 0].sum() / plan.steps
+    return float(of_all + (1 - of_all) * (plan.sampled or plan.n) / plan.n)
 
 
 def _with_linear_samples(

@@ -33,6 +33,7 @@ from verify_rates.solvers._engine.arrays import Run
 from verify_rates.solvers._engine.batched_measures import Waiting, beats_kernels, measure_all, points_at_once, summarise
 from verify_rates.solvers._engine.compiler import machine
 from verify_rates.solvers._engine.compiler.assembler import Code, assemble
+from verify_rates.solvers._engine.compiler.compiled_words import _draw_workers
 from verify_rates.solvers._engine.compiler.instructions import Block, Translator
 from verify_rates.solvers._engine.compiler.untraced_steps import compiled_measure, compiled_step
 from verify_rates.solvers._engine.curves import Stop
@@ -193,19 +194,52 @@ _LOOP_SOURCES = {  # loops that call one worker's kernel for all workers
 
 _HELD_OUT_LOOP = _LOOP_SOURCES[VALUES].replace("w.weights[i] * ", "")  # held-out samples belong to no worker
 
-_loops: dict[tuple[Callable[..., object], Signature], Dispatcher] = {}
+# It leaves out the workers that are not drawn, as ``ArrayWorld.grad`` does.  A linear model draws one number a sample.
+_LOOP_WITH_IDLE = """def outer(w, first, x, gens, exact, out):
+    data = w.data
+    has_idle = exact == 0 and foresee(w)
+    for i in range(first, first + out.shape[0]):
+        if has_idle and not w.taking_part[i]:
+            for _ in range(int(data.params[1])):
+                generator(gens, i).random()
+            for j in range(w.d):
+                out[i - first, j] = 0.0
+        else:
+            inner(data, i, x[min(i, x.shape[0] - 1)], generator(gens, i), exact != 0, out[i - first])"""
+_ROUND = 1  # ``w.sampled_at`` has the step of the latest sample, and then ``plan.idle_round``
+
+
+@kept(_nrt=False)
+def _foresee(w):
+    """Draw the round's sample now, unless a record would still show all workers.  Says whether it is drawn."""
+    length = w.sampled_at[_ROUND]
+    end = w.t - w.t % length + length - 1
+    if w.sampled_at[0] == end:
+        return True
+    before, after = 0, w.records.size - 1
+    while after - before > 1:
+        middle = (before + after) // 2
+        before, after = (middle, after) if w.records[middle] <= w.t else (before, middle)
+    if w.records[after] <= end:
+        return False
+    _draw_workers(w, 0.0)
+    w.sampled_at[0] = end
+    return True
+
+
+_loops: dict[tuple[Callable[..., object], Signature, str], Dispatcher] = {}
 
 
 def _for_all(kernel: Callable[..., object], signature: Signature, source: str = "") -> int:
     """The address of the loop over the workers for this kernel."""
-    if (kernel, signature) not in _loops:
-        scope: dict[str, object] = {"inner": kernel, "generator": generator, "__name__": __name__}
+    if (kernel, signature, source) not in _loops:
+        scope: dict[str, object] = {"inner": kernel, "generator": generator, "foresee": _foresee, "__name__": __name__}
         exec(source or _LOOP_SOURCES[signature], scope)
         loop = cast(Callable[..., object], scope["outer"])
         kernel_is_kept = not isinstance(vars(kernel)["_cache"], NullCache)
         compiler = kept if kernel_is_kept else njit
-        _loops[kernel, signature] = compiler(signature, nogil=True, _nrt=False)(loop)
-    return address(_loops[kernel, signature], signature)
+        _loops[kernel, signature, source] = compiler(signature, nogil=True, _nrt=False)(loop)
+    return address(_loops[kernel, signature, source], signature)
 
 
 # --- running ---------------------------------------------------------------------------------------------------------
@@ -301,7 +335,7 @@ def _shared_members(plan: Plan, functions: _Functions, grad: Callable[..., None]
         "n": plan.n,
         "d": plan.d,
         "weights": weights_of(plan.problem),
-        "grad": _for_all(grad, GRADS),
+        "grad": _for_all(grad, GRADS, _LOOP_WITH_IDLE if plan.idle_round else ""),
         "value": _for_all(plan.problem.compiled_value(), VALUES) if has_values else 0,
         "held_out": _for_all(held_out, VALUES, _HELD_OUT_LOOP) if held_out else 0,
         "data": tuple(map(np.ascontiguousarray, data)),
@@ -368,8 +402,8 @@ def _job(run: Run, common: _Common, functions: _Functions) -> Job:
         "order": w.order,
         "pushes": w.W if w.pushes is None else w.pushes,
         "early": w.early,
-        "taking_part": np.zeros(run.plan.n, np.int64),
-        "sampled_at": np.array([-1], np.int64),
+        "taking_part": np.array(w.foreseen or [False] * run.plan.n, np.int64),
+        "sampled_at": np.array([run.plan.end_of_round(run.t) if w.foreseen else -1, run.plan.idle_round], np.int64),
         "total": run.total,
         "sent": np.array([w.sent * run.plan.n]),
         "room": room(),

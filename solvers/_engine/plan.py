@@ -87,6 +87,7 @@ class Plan:
     running: frozenset[str] = frozenset()  # the measures whose curves are running means
     ages: Ages | None = None  # for a step that calls stale
     words: tuple[str, ...] = ()  # the operations of its first and last steps
+    idle_round: int = 0  # the steps of a round whose undrawn workers need no gradients; see ``idle_workers.py``
 
     @property
     def n(self) -> int:
@@ -240,6 +241,10 @@ class Plan:
             differences=np.full(records, math.nan),
         )
 
+    def end_of_round(self, t: int) -> int:
+        """The step that takes the next sample, in a job with idle workers."""
+        return t - t % self.idle_round + self.idle_round - 1
+
     def counted(self, track: str) -> int:
         """How many steps enter the "mean" or the "average"."""
         return self.steps if track in self.track else len(self.records) - 1
@@ -252,7 +257,8 @@ def floats_to_next_line(array: np.ndarray) -> int:
 
 def generators(n: int, seed: int, trial: int) -> tuple[Generators, np.random.Generator]:
     """One generator for each worker, and a shared one."""
-    *workers, shared = (np.random.Generator(np.random.PCG64(_Stream((seed, trial), k))) for k in range(n + 1))
+    streams = (cast(np.random.SeedSequence, _Stream((seed, trial), k)) for k in range(n + 1))
+    *workers, shared = (np.random.Generator(np.random.PCG64(stream)) for stream in streams)
     return workers, shared
 
 
@@ -268,7 +274,7 @@ class _Stream(ISpawnableSeedSequence):
         return np.random.SeedSequence(self._seed, spawn_key=(self._k,))
 
     def generate_state(self, n_words: int, dtype: DTypeLike = np.uint32) -> np.ndarray:
-        return _first_state(self._seed, self._k, n_words, dtype).copy()
+        return _first_state(self._seed, self._k, n_words, cast(type, dtype)).copy()
 
     def spawn(self, n_children: int) -> list[np.random.SeedSequence]:  # type: ignore[override]  # no _Streams
         return self._sequence.spawn(n_children)

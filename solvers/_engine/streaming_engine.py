@@ -74,6 +74,7 @@ class StreamedWorld(ArrayWorld):
 
     kinds: tuple[Kind, ...] = ()  # of the state's fields
     keeps_queues = False
+    allows_idle = False
 
     def step(self, method: Method, s: ArrayState, h: NamedTuple) -> ArrayState:
         def record(old: ArrayState, w: Recorder) -> tuple[Sequence[Value], Sequence[Value]]:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import pairwise
 from types import ModuleType
 from typing import NamedTuple, cast
@@ -100,6 +101,7 @@ def _first_run(history: History, setup: Setup, steps: int) -> Run:
         delays=cast(Delays, setup.options.get("delays")),
     )
     xp = np if settings["dtype"] == "float64" else Float32(np)
+    plan = replace(plan, idle_round=0)  # the estimates read all workers' models, also within a round
     return Run(plan, (settings["seed"], settings["trials"][0]), xp, world_for)
 
 

@@ -1,0 +1,76 @@
+"""Finds the jobs in which workers that are not drawn need no gradients.
+
+A step such as FedAvg's lets all workers compute, and draws its sample at the end of the round.  With ``sampled``, only
+that sample reads the shared generator, so an engine may draw it at the round's first gradient.  The other workers are
+then "idle": their generators advance as usual, and their gradients are 0.  This changes nothing if the step discards
+all that they have computed, and if no record is made before it has done so.
+
+``idle_round`` checks the first condition.  It follows the values that are "wrong", which means that their rows for the
+idle workers depend on a gradient that was left out.
+"""
+
+from __future__ import annotations
+
+from typing import cast
+
+from verify_rates.solvers._engine.arrays import LeavesWorkersOut
+from verify_rates.solvers._engine.plan import Plan
+from verify_rates.solvers._tracing.graph import NUMBER, Path
+from verify_rates.solvers._tracing.time_dependence import clock_of
+from verify_rates.solvers._word_traits import traits_on
+
+# A worker's row of the result depends on its own rows alone.
+_ROW_BY_ROW = frozenset({"add", "sub", "mul", "truediv", "neg", "sqrt", "times", "divide", "grad", "full_grad"})
+
+
+def idle_round(plan: Plan) -> int:
+    """Return the steps of a round if the workers outside its sample may be idle, and otherwise 0."""
+    has_options = plan.compressor or plan.ages or plan.track
+    if (plan.sampled or plan.n) == plan.n or has_options or not _can_leave_out(plan):
+        return 0
+    try:
+        paths = _paths_of_a_round(plan)
+    except Exception:  # the step cannot be traced, and a run shows its error if it has one
+        return 0
+    return len(paths) if paths and _draws_once(paths) and _discards(paths, tuple(plan.method.kinds)) else 0
+
+
+def _can_leave_out(plan: Plan) -> bool:
+    """A user's subclass, or a replaced ``grads``, must be called for all workers."""
+    problem = plan.problem
+    is_ours = type(problem).__module__.startswith("verify_rates.") and "grads" not in vars(problem)
+    return is_ours and hasattr(type(problem), "_grads_of_some") and cast(LeavesWorkersOut, problem)._leaves_workers_out
+
+
+def _paths_of_a_round(plan: Plan) -> list[Path]:
+    """The path of each step; nothing unless all rounds take the same ones."""
+    program, hyper = plan.method.program, plan.hyper(0)
+    clock = clock_of(program, hyper)
+    if not clock.complete or clock.turns or not clock.deciding.isdisjoint(plan.moving):
+        return []
+    by_step = [program.paths(hyper, t) for t in range(clock.period)]
+    return [paths[0] for paths in by_step] if all(len(paths) == 1 for paths in by_step) else []
+
+
+def _draws_once(paths: list[Path]) -> bool:
+    """Whether the sample of the last step is the only random word of the round."""
+    *earlier, last = ({word for word, traits in traits_on(path) if traits.draws} for path in paths)
+    return last == {"sample"} and not any(earlier)
+
+
+def _discards(paths: list[Path], fields: tuple[str, ...]) -> bool:
+    """Whether nothing wrong reaches another worker, the server or the next round."""
+    wrong_fields: set[str] = set()
+    for graph, numbers in paths:
+        wrong: set[int] = set()
+        for k, node in enumerate(graph.nodes):
+            constants = [numbers[a] for a in node.args if graph.nodes[a].type is NUMBER and not graph.reads[a]]
+            if node.op == "sample" or (node.op == "mul" and 0 in constants):
+                continue
+            reads_wrong = not wrong.isdisjoint(node.args)
+            if reads_wrong and node.op not in _ROW_BY_ROW:
+                return False
+            if reads_wrong or node.op == "grad" or (node.op == "field" and node.value in wrong_fields):
+                wrong.add(k)
+        wrong_fields = {name for name, result in zip(fields, graph.results, strict=False) if result in wrong}
+    return not wrong_fields
