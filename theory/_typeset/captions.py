@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from verify_rates.solvers._tracing.latex import GREEK, greek_name
+from verify_rates.theory._typeset.label_formulas import FORMULA, escape_around
 from verify_rates.theory._typeset.text import text_in_latex
 
 SPELLINGS = {"lr": "gamma", "lam": "lambda"}
@@ -27,15 +28,17 @@ _FORMULA = re.compile(
 class Caption(str):
     """A caption as plain text."""
 
-    __slots__ = ()
+    _formulas: Collection[str] = ()  # those of the user's labels, which stand in it with their dollars
 
     @classmethod
-    def of(cls, sentences: Iterable[str]) -> Caption:
-        return cls(" ".join(dict.fromkeys(filter(None, sentences))))
+    def of(cls, sentences: Iterable[str], formulas: Collection[str] = ()) -> Caption:
+        caption = cls(" ".join(dict.fromkeys(filter(None, sentences))))
+        caption._formulas = formulas
+        return caption
 
     def latex(self) -> str:
         r"""The same text for ``\caption{...}``.  It needs no package."""
-        return prose_in_latex(self)
+        return escape_around(self, self._formulas, prose_in_latex)
 
 
 def symbol_of(name: str) -> str:
@@ -76,20 +79,20 @@ def with_symbols(text: str) -> str:
 
 
 def label_as_prose(label: str) -> str:
-    r"""Return a figure's label without its formulas; nothing if they are more than letters and numbers.
+    r"""Return a figure's label as plain text.  A formula keeps its dollars if it is more than letters and numbers.
 
-    >>> label_as_prose(r"ours, $\tau$ = 2"), label_as_prose(r"$\frac12$")
-    ('ours, τ = 2', '')
+    >>> label_as_prose(r"ours, $\tau$ = 2"), label_as_prose("EF21$^+$")
+    ('ours, τ = 2', 'EF21$^+$')
     """
-    parts = label.split("$")
-    if len(parts) % 2 == 0:
-        return label
-    for index in range(1, len(parts), 2):
-        formula = re.sub(r"\\([a-z]+)", lambda one: symbol_of(one[1]) if one[1] in GREEK else one[0], parts[index])
-        if re.search(r"[\\{}^_]", formula):
-            return ""
-        parts[index] = re.sub(" *= *", " = ", formula)
+    parts = FORMULA.split(label)
+    parts[::2] = [text.replace(r"\$", "$") for text in parts[::2]]
+    parts[1::2] = map(_formula_as_prose, parts[1::2])
     return "".join(parts)
+
+
+def _formula_as_prose(formula: str) -> str:
+    text = re.sub(r"\\([a-z]+)", lambda one: symbol_of(one[1]) if one[1] in GREEK else one[0], formula[1:-1])
+    return formula if re.search(r"[\\{}^_]", text) else re.sub(" *= *", " = ", text)
 
 
 def prose_in_latex(text: str) -> str:
@@ -109,9 +112,7 @@ def prose_in_latex(text: str) -> str:
         sides = filter(None, [symbol, _value_in_latex(formula["value"] or formula["power"] or "")])
         pieces += [text_in_latex(text[end : formula.start()]), f"${' = '.join(sides)}$"]
         end = formula.end()
-    return re.sub(r"(?<=\d) \\%", r"\\,\\%", "".join([*pieces, text_in_latex(text[end:])])).replace(
-        text_in_latex("·"), r"$\cdot$"
-    )
+    return re.sub(r"(?<=\d) \\%", r"\\,\\%", "".join([*pieces, text_in_latex(text[end:])]))
 
 
 def _value_in_latex(value: str) -> str:

@@ -8,12 +8,13 @@ from __future__ import annotations
 import math
 import re
 import textwrap
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.theory._typeset.captions import Caption, prose_in_latex
 from verify_rates.theory._typeset.columns import COLUMN_WIDTH
+from verify_rates.theory._typeset.label_formulas import escape_around
 from verify_rates.theory._typeset.text import Written, text_in_markdown
 
 # In points, for Computer Modern in the size \small, which is wider than the usual Times.
@@ -32,8 +33,11 @@ class Cell(NamedTuple):
 
 
 class Row(NamedTuple):
+    """Of the text between dollars in its label, only the ``formulas`` are set as such."""
+
     label: str
     cells: Sequence[Cell]
+    formulas: Collection[str] = ()
 
 
 class Section(NamedTuple):
@@ -80,7 +84,7 @@ def _width(text: str) -> float:
             return NARROW_SIGN
         if sign in "MW":
             return WIDEST_SIGN
-        if len(written := prose_in_latex(sign)) > len("[U+0000]") and "$" not in written:  # it stands as its number
+        if not sign.isascii() and "U+" in prose_in_latex(sign):  # it stands as its number
             return len("[U+0000]") * USUAL_SIGN
         return USUAL_SIGN if sign.isdigit() or sign == "/" or (sign.islower() and sign not in "mw") else WIDE_SIGN
 
@@ -101,6 +105,27 @@ def _break(text: str, room: float) -> list[str]:
     return [text]
 
 
+def _break_label(row: Row) -> list[str]:
+    """A label with a formula is broken only at the spaces outside it."""
+    if not any(formula in row.label for formula in row.formulas):
+        return _break(row.label, LABEL_WIDTH)
+    first, *words = escape_around(row.label, row.formulas, lambda text: text.replace(" ", "\0")).split("\0")
+    lines = [first]
+    for word in words:
+        if _width_of_line(longer := f"{lines[-1]} {word}", row) <= LABEL_WIDTH:
+            lines[-1] = longer
+        else:
+            lines.append(word)
+    return lines
+
+
+def _width_of_line(line: str, row: Row) -> float:
+    """In a formula, a command is about as wide as a letter."""
+    for formula in row.formulas:
+        line = line.replace(formula, re.sub(r"[${}^_]", "", re.sub(r"\\[A-Za-z]+", "x", formula)))
+    return _width(line)
+
+
 def _break_header(lines: Sequence[str]) -> list[str]:
     return [part for line in lines for part in _break(line, max(HEADER_WIDTH, _longest_word(line)))]
 
@@ -110,8 +135,8 @@ def _longest_word(text: str) -> float:
 
 
 def _columns_that_fit(sections: Sequence[Section]) -> int:
-    labels = [text for section in sections for text in (section.title, *(row.label for row in section.rows))]
-    room = COLUMN_WIDTH - max(_width(line) for label in labels for line in _break(label, LABEL_WIDTH))
+    rows = [row for section in sections for row in (Row(section.title, ()), *section.rows)]
+    room = COLUMN_WIDTH - max(_width_of_line(line, row) for row in rows for line in _break_label(row))
     for columns in range(max(len(section.header) for section in sections), 1, -1):
         widths = [0.0] * columns
         for section in sections:
@@ -127,10 +152,10 @@ def _columns_that_fit(sections: Sequence[Section]) -> int:
 def _typeset_block(section: Section, shown: slice) -> Iterator[str]:
     header = [list(map(prose_in_latex, _break_header(lines))) for lines in section.header[shown]]
     yield r"\hline"
-    yield from _typeset_row(section.title, header)
+    yield from _typeset_row(Row(section.title, ()), header)
     yield r"\hline"
     for row in section.rows:
-        yield from _typeset_row(row.label, [_typeset_cell(cell) for cell in row.cells[shown]])
+        yield from _typeset_row(row, [_typeset_cell(cell) for cell in row.cells[shown]])
 
 
 def _typeset_cell(cell: Cell) -> list[str]:
@@ -139,10 +164,11 @@ def _typeset_cell(cell: Cell) -> list[str]:
     return [*lines, rf"\scriptsize {prose_in_latex(cell.interval)}"] if cell.interval else lines
 
 
-def _typeset_row(label: str, cells: Sequence[Sequence[str]]) -> Iterator[str]:
+def _typeset_row(row: Row, cells: Sequence[Sequence[str]]) -> Iterator[str]:
     """Braces keep the end of a line from swallowing a star or a bracket."""
-    indent = r"\ \ " if label.startswith(" ") else ""
-    columns = [[indent + prose_in_latex(line.strip()) for line in _break(label, LABEL_WIDTH)], *cells]
+    indent = r"\ \ " if row.label.startswith(" ") else ""
+    label = [indent + escape_around(line.strip(), row.formulas, prose_in_latex) for line in _break_label(row)]
+    columns = [label, *cells]
     for line in range(max(map(len, columns))):
         yield " & ".join(f"{{{column[line]}}}" if line < len(column) else "" for column in columns) + r" \\"
 
@@ -152,7 +178,11 @@ def _as_markdown(section: Section) -> str:
         text = text_in_markdown(cell.text)
         return f"{f'**{text}**' if cell.is_bold else text} {text_in_markdown(cell.interval)}".strip()
 
+    def write_label(row: Row) -> str:
+        label = escape_around(row.label.strip(), row.formulas, text_in_markdown)
+        return label.replace(r"\|", r"\Vert ").replace("|", r"\vert ")  # a bar in a formula would end the cell
+
     header = [text_in_markdown(text) for text in (section.title, *map(", ".join, section.header))]
-    rows = [[text_in_markdown(row.label.strip()), *map(write, row.cells)] for row in section.rows]
+    rows = [[write_label(row), *map(write, row.cells)] for row in section.rows]
     rule = ["---", *["---:"] * len(section.header)]
     return "\n".join(f"| {' | '.join(row)} |" for row in (header, rule, *rows))

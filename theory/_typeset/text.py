@@ -35,7 +35,39 @@ _ESCAPES = {character: f"\\{character}" for character in "&%#{}_"} | {
     "]": "{]}",
     "`": "{`}",
 }
-_ACCENTS = dict(zip("\u0300\u0301\u0302\u0303\u0308\u030c\u0327", "`'^~\"vc", strict=True))
+# All of these are in TeX's oldest fonts, so they need no package.
+_LETTERS = dict(zip("øØłŁæÆœŒßıȷ", ["o", "O", "l", "L", "ae", "AE", "oe", "OE", "ss", "i", "j"], strict=True))
+_SIGNS = {
+    "\N{HYPHEN}": "-",
+    "\N{NON-BREAKING HYPHEN}": "-",
+    "\N{EN DASH}": "--",
+    "\N{EM DASH}": "---",
+    "\N{LEFT SINGLE QUOTATION MARK}": "{`}",
+    "\N{RIGHT SINGLE QUOTATION MARK}": "'",
+    "“": "{``}",
+    "”": "''",
+    "„": "{,}{,}",
+    "…": r"{\dots}",
+    "\N{MINUS SIGN}": "$-$",
+    "\N{MULTIPLICATION SIGN}": r"$\times$",
+    "\N{MICRO SIGN}": r"$\mu$",
+    "·": r"$\cdot$",
+    "±": r"$\pm$",
+    "≤": r"$\le$",
+    "≥": r"$\ge$",
+    "≈": r"$\approx$",
+    "→": r"$\to$",
+    "∞": r"$\infty$",
+    "°": r"$^\circ$",
+    **{raised: f"$^{sign}$" for raised, sign in zip("⁰¹²³⁴⁵⁶⁷⁸⁹⁺⁻", "0123456789+-", strict=True)},
+    **{lowered: f"$_{digit}$" for digit, lowered in enumerate("₀₁₂₃₄₅₆₇₈₉")},
+    **{letter: f"{{\\{command}}}" for letter, command in _LETTERS.items()},
+}
+_ACCENTS_ABOVE = dict(
+    zip("\u0300\u0301\u0302\u0303\u0304\u0306\u0307\u0308\u030a\u030b\u030c", "`'^~=u.\"rHv", strict=True)
+)
+# These fonts have no ogonek and no comma below, so the cedilla stands for them.
+_ACCENTS_BELOW = dict(zip("\u0323\u0326\u0327\u0328\u0331", "dcccb", strict=True))
 
 
 class Verbatim(str):
@@ -51,10 +83,19 @@ def _character_in_latex(character: str) -> str:
         return _ESCAPES.get(character, character)
     if name := greek_name(character):
         return f"$\\{name}$"
-    parts = unicodedata.normalize("NFD", character)
-    if parts[0].isascii() and parts[0].isalpha() and parts[1:] in _ACCENTS:
-        return f"\\{_ACCENTS[parts[1:]]}{{{parts[0]}}}"
-    return f"{{[}}U+{ord(character):04X}{{]}}"
+    return _SIGNS.get(character) or _with_accents(character) or f"{{[}}U+{ord(character):04X}{{]}}"
+
+
+def _with_accents(character: str) -> str:
+    """Return a Latin letter with its accents; nothing if TeX cannot set them.  It has room for one on each side."""
+    letter, *marks = unicodedata.normalize("NFD", character)
+    above, below = ([side[mark] for mark in marks if mark in side] for side in (_ACCENTS_ABOVE, _ACCENTS_BELOW))
+    is_latin = letter.isascii() and letter.isalpha()
+    if not is_latin or len(above) > 1 or len(below) > 1 or len(above + below) < len(marks):
+        return ""
+    for accent in above + below:
+        letter = f"\\{accent}{{{letter}}}"
+    return letter
 
 
 def text_in_latex(text: str) -> str:
@@ -63,7 +104,7 @@ def text_in_latex(text: str) -> str:
     >>> print(text_in_latex("5 % of my_γ, café"))
     5 \% of my\_$\gamma$, caf\'{e}
     """  # noqa: RUF002
-    return "".join(map(_character_in_latex, text))
+    return "".join(map(_character_in_latex, unicodedata.normalize("NFC", text)))
 
 
 def text_in_markdown(text: str) -> str:

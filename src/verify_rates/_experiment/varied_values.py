@@ -30,6 +30,7 @@ AMOUNTS: dict[str, Callable[[str | float, str], float]] = {
     "encode": units.seconds,
     "size": units.size_bytes,
 }
+ADDRESS = " at 0x"  # in the text of a function, or of an object that has none of its own
 MAX_LABEL = 40  # characters of an array or a table; a longer one is labelled by its place in the list
 
 
@@ -146,7 +147,7 @@ def _tell_apart(network: Mapping[str, object], networks: Sequence[Mapping[str, o
 
 def _text_of(name: str, value: object, place: int) -> str:
     if name == "compressor":
-        return name_of(value) if isinstance(value, type) else str(value)
+        return name_of(value) if isinstance(value, type) or ADDRESS in str(value) else str(value)
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, int | float):
@@ -157,6 +158,8 @@ def _text_of(name: str, value: object, place: int) -> str:
         return f"{name_of(method)}({listed})"
     if name == "data":
         return os.fspath(value) if isinstance(value, str | os.PathLike) else f"set {place}"
+    if getattr(value, "__name__", "") == "<lambda>":
+        return f"function {place}"
     is_long = hasattr(value, "shape") and (len(str(value)) > MAX_LABEL or "\n" in str(value))
     return f"number {place}" if is_long else name_of(value)
 
@@ -169,7 +172,14 @@ def split_pair(pair: tuple[object, ...]) -> tuple[object, Mapping[str, object]]:
 
 
 def name_of(part: object) -> str:
-    return str(getattr(part, "name", part))
+    """A function or an object without a name of its own would print as its address, which changes with every run."""
+    if hasattr(part, "name"):
+        return str(part.name)
+    if isinstance(part, list | tuple) and any(map(callable, part)):
+        return "|".join(map(name_of, part))
+    if isinstance(part, str | Mapping) or ADDRESS not in str(part):
+        return str(part)
+    return str(getattr(part, "__name__", type(part).__name__))
 
 
 def format_amount(name: str, value: float) -> str:

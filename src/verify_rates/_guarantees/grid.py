@@ -12,7 +12,7 @@ from typing import NamedTuple
 from verify_rates._arguments.spellings import has_values, split_method
 from verify_rates._experiment.network_changes import changed_network
 from verify_rates._experiment.problem_changes import PREFIX, option_names
-from verify_rates._experiment.record import Experiment
+from verify_rates._experiment.record import Experiment, is_schedule
 from verify_rates._experiment.varied_values import AMOUNTS as AMOUNTS
 from verify_rates._experiment.varied_values import format_amount as format_amount
 from verify_rates._experiment.varied_values import former_label, labelled_values, name_of, split_pair
@@ -161,10 +161,16 @@ def _inherited(experiment: Experiment, varied: Experiment, changes: Mapping[str,
     method = changes["method"]
     typed = split_method(str(method))[1] if has_values(method) else {}
     own = with_gamma(varied._method, {**typed, **changes})
-    values = [f"{name} = {value!s:.30}" for name, value in varied.hyper.items() if name not in own]
+    values = [
+        f"the schedule of {name}" if is_schedule(value) else f"{name} = {value}"
+        for name, value in varied.hyper.items()
+        if name not in own
+    ]
     for part, names in (("compressor", {"compressor", "delta"}), ("topology", {"topology"})):
         if getattr(experiment, part) is not None and getattr(varied, part) is not None and names.isdisjoint(own):
-            values.append(f"the {part} {name_of(getattr(varied, part))}")
+            given = getattr(varied, part)
+            is_matrix = isinstance(given, list) or hasattr(given, "shape")
+            values.append(f"the given {part}" if is_matrix else f"the {part} {name_of(given)}")
     return tuple(values)
 
 

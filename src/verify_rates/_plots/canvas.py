@@ -29,6 +29,7 @@ from verify_rates._support.folders import without_folders
 from verify_rates._support.plain_data import no_formula, plain
 from verify_rates._support.views import _Style
 from verify_rates.errors import UsageError, found
+from verify_rates.theory._typeset.label_formulas import escape_around
 
 FILE_DPI = 200
 NOTEBOOK_DPI = 130
@@ -207,7 +208,8 @@ def set_caption(figure: Figure, text: str) -> None:
 def _draw_caption(figure: Figure, caption: _Caption, text: str) -> None:
     """The figure grows by the caption's height, so the panel keeps its own."""
     before = caption.drawn.get_window_extent().height if caption.drawn else 0
-    caption.drawn = figure.supxlabel(no_formula(text), x=0.02, ha="left", fontsize="small")
+    written = escape_around(text, getattr(text, "_formulas", ()), no_formula)
+    caption.drawn = figure.supxlabel(written, x=0.02, ha="left", fontsize="small")
     style_overrides.break_lines(caption.drawn, style_overrides.ROOM_OF_FIGURE * figure.bbox.width)
     figure.set_figheight(figure.get_figheight() + (caption.drawn.get_window_extent().height - before) / figure.dpi)
 

@@ -183,11 +183,11 @@ def figures(
         check_label(label)
     if (methods or setting) and only is None:
         only = "methods"
-    if only == "time-to-accuracy" and not methods:
-        setting = data.accuracy_arguments(setting)
-    elif len(methods) > MOST_METHODS or ((methods or setting) and only != "methods"):
-        raise UsageError(f"methods are compared in the figure 'methods', at most {MOST_METHODS} of them.")
     chosen = list(FIGURES) if only is None else [only] if isinstance(only, str) else list(only)
+    if chosen == ["time-to-accuracy"] and not methods:
+        setting = data.accuracy_arguments(setting)
+    elif len(methods) > MOST_METHODS or ((methods or setting) and chosen != ["methods"]):
+        raise UsageError(f"methods are compared in the figure 'methods', at most {MOST_METHODS} of them.")
     for name in chosen:
         if name not in FIGURES:
             raise nearest(str(name), FIGURES, "figure")

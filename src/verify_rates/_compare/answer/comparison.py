@@ -13,8 +13,6 @@ and the compression ratio.
 
 from __future__ import annotations
 
-import csv
-import io
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, is_dataclass, replace
@@ -50,6 +48,7 @@ from verify_rates._experiment.record import Experiment
 from verify_rates._pricing.axes import Range
 from verify_rates._pricing.settings import Settings
 from verify_rates._support import views
+from verify_rates._support.csv_text import as_csv
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain, plain
@@ -258,12 +257,7 @@ class Comparison(Plain, Packed):
             for row in _table_rows(sweep):
                 case = (row[name] for name in ("problem", "method", *self.fixed, *(self.over or [self.axis])))
                 distinct[tuple(case)] = row  # a network may lie in both sweeps
-        table = io.StringIO()
-        columns = dict.fromkeys(name for row in distinct.values() for name in row)
-        writer = csv.DictWriter(table, list(columns), lineterminator="\n")
-        writer.writeheader()
-        writer.writerows(distinct.values())
-        return save_text(path, table.getvalue())
+        return save_text(path, as_csv(distinct.values()))
 
     def explore(self, *, latency: Range | None = None, bandwidth: Range | None = None) -> object:
         """Show a map in a notebook, with sliders for the latency and the bandwidth, or without ipywidgets as a figure.

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from verify_rates._experiment.costs import Cost
 from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.result import Guarantees
-from verify_rates._guarantees.sweep.names import Labels, name_place, prose_names
+from verify_rates._guarantees.sweep.names import Labels, list_formulas, name_place, prose_names
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.remarks import name_of_rival
@@ -56,7 +56,7 @@ class Entry(NamedTuple):
 
 def typeset_settings(answers: Guarantees, labels: Labels) -> Latex:
     records = records_of(answers)
-    names = prose_names(records, labels)
+    names, formulas = prose_names(records, labels), list_formulas(records, labels)
     by_task: dict[str, list[Column]] = {}
     for race in group_by_place(records).values():
         task = ", ".join(name_place(race[0], records, left_out=race[0].setting.of_network))
@@ -66,7 +66,8 @@ def typeset_settings(answers: Guarantees, labels: Labels) -> Latex:
     for task, columns in by_task.items():
         header = [_name_column(column, records) for column in columns]
         arrange = _side_by_side if len(columns) == 1 else _stacked
-        sections.append(arrange(task, header, list(_make_entries(columns, names, is_tuned=is_tuned))))
+        section = arrange(task, header, list(_make_entries(columns, names, is_tuned=is_tuned)))
+        sections.append(section._replace(rows=[row._replace(formulas=formulas) for row in section.rows]))
     return Latex.of([typeset_table(sections)])
 
 

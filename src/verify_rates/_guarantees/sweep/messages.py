@@ -17,16 +17,22 @@ with later():
 
 
 def name_compressor(setup: Setup) -> str:
-    """Return its name as papers write it; nothing if whole vectors are sent."""
+    """Return its name as papers write it, such as "top-4" or "sign"; nothing if whole vectors are sent."""
     compressor, d = setup.compressor, setup.problem.d
     if isinstance(compressor, Identity | None):
         return ""
     if not isinstance(compressor, TopK | RandK):
-        return f"the compressor {compressor if hasattr(compressor, 'describe') else getattr(compressor, 'name', '')}"
+        return str(compressor if hasattr(compressor, "describe") else getattr(compressor, "name", "unnamed"))
     if compressor.k == d:
         return ""
     kind = "top" if isinstance(compressor, TopK) else "unbiased rand" if compressor.scaled else "rand"
     return f"{kind}-{compressor.k}"
+
+
+def describe_compressor(setup: Setup) -> str:
+    """Return it as a sentence has it, where only top-k and rand-k need no noun."""
+    name = name_compressor(setup)
+    return f"the compressor {name}" if name and not isinstance(setup.compressor, TopK | RandK) else name
 
 
 def name_graph(experiment: Experiment) -> str:

@@ -13,6 +13,7 @@ from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import counted
 from verify_rates.errors import UsageError
 from verify_rates.theory._typeset.captions import equation, label_as_prose
+from verify_rates.theory._typeset.label_formulas import find_formulas
 
 Labels = Sequence[str] | Mapping[str, str] | None
 SPLITS = {"iid": "IID data", "label": "non-IID data", "dirichlet": "Dirichlet split"}
@@ -50,7 +51,7 @@ def _usual_name(name: str, record: Record, alternatives: Sequence[Record]) -> st
         return f"{name} {format_amount(name, number)}"
     special: dict[str, Callable[[], str]] = {
         "method": lambda: _name_method(record, alternatives),
-        "compressor": lambda: record.compressor.removeprefix("the compressor ") or "no compression",
+        "compressor": lambda: _name_compressor(record),
         "data": lambda: record.task.data or typed,
         "workers": lambda: counted(record.task.workers, "worker"),
         "shards": lambda: SPLITS.get(record.task.split, typed),
@@ -58,16 +59,20 @@ def _usual_name(name: str, record: Record, alternatives: Sequence[Record]) -> st
     return special[name]() if name in special else equation(name, typed if number is None else number)
 
 
+def _name_compressor(record: Record) -> str:
+    return record.compressor_name or "no compression"
+
+
 def _name_method(record: Record, alternatives: Sequence[Record]) -> str:
     """Return its title, with the values that tell it from other settings of the same method."""
 
     def list_values(one: Record) -> list[str]:
         values = [equation(name, value) for name, value in one.given.items() if isinstance(value, str | int | float)]
-        return [*values, *filter(None, [one.compressor.removeprefix("the compressor "), one.graph])]
+        return [*values, *filter(None, [one.compressor_name, one.graph])]
 
     namesakes = [one for one in alternatives if one.title == record.title]
     if len({one.compressor for one in namesakes}) == len(namesakes) > 1:  # the other values mostly follow from it
-        return f"{record.title}, {_usual_name('compressor', record, ())}"
+        return f"{record.title}, {_name_compressor(record)}"
     shared = shared_by_all([list_values(one) for one in namesakes])
     return ", ".join([record.title, *(value for value in list_values(record) if value not in shared)])
 
@@ -85,7 +90,13 @@ def read_labels(names: Mapping[str, str], labels: Labels) -> dict[str, str]:
 
 
 def prose_names(records: Sequence[Record], labels: Labels) -> dict[str, str]:
-    """Return each rival's name in a caption or a table.  It is the user's label, if that can be written as prose."""
+    """Return each rival's name in a caption or a table.  It is the user's label, if the labels tell all apart."""
     names = name_rivals(records)
     renamed = names | {key: label_as_prose(label) or names[key] for key, label in read_labels(names, labels).items()}
     return renamed if len(set(renamed.values())) == len(names) else names
+
+
+def list_formulas(records: Sequence[Record], labels: Labels) -> list[str]:
+    """Return those of the user's labels.  Dollars in any other name are text."""
+    given = read_labels(name_rivals(records), labels).values()
+    return [formula for label in given for formula in find_formulas(label)]

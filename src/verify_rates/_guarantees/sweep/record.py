@@ -85,7 +85,8 @@ class Record:
 
     Attributes
     ----------
-    title, compressor, graph : the method, and what it communicates by, as a paper names them.
+    title, compressor, graph : the method, and what it communicates by, as a paper's sentence names them.
+    compressor_name : as a legend or a column has it.
     mixing : the weights and the spectral gap of a fixed graph.
     given : the hyper-parameters as the user has typed them.
     compared_measure : the error for which it is tuned, and which ``plot_errors`` draws.
@@ -99,6 +100,7 @@ class Record:
     task: Task
     title: str
     compressor: str
+    compressor_name: str
     graph: str
     mixing: str
     given: Mapping[str, object]

@@ -11,7 +11,7 @@ from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import is_random, run, setup_of
 from verify_rates._guarantees.compared_errors import choose_compared_errors
 from verify_rates._guarantees.result import Guarantees
-from verify_rates._guarantees.sweep.messages import describe_mixing, name_compressor, name_graph
+from verify_rates._guarantees.sweep.messages import describe_compressor, describe_mixing, name_compressor, name_graph
 from verify_rates._guarantees.sweep.record import LAST_ITERATE, MEAN, WEIGHTED_MEAN, Checked, Record, Tuned
 from verify_rates._guarantees.sweep.setting_caveats import find_caveats, with_caveats_of_race
 from verify_rates._guarantees.sweep.task import Task
@@ -36,7 +36,8 @@ def _make_record(answers: Guarantees, name: str, compared_measure: str) -> Recor
         setting=setting,
         task=replace(task, data=setting.typed("data")) if "data" in setting.named else task,
         title=setup.method.title or setup.method.name,
-        compressor=name_compressor(setup),
+        compressor=describe_compressor(setup),
+        compressor_name=name_compressor(setup),
         graph=name_graph(experiment),
         mixing=describe_mixing(setup),
         given=given,

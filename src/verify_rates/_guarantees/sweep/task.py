@@ -27,12 +27,11 @@ LOSSES = {
     "quadratic": "a quadratic",
 }
 SPLITS = {
-    "iid": "split at random (IID) among",
-    "label": "split by label (non-IID) among",
-    "dirichlet": "split by Dirichlet proportions (non-IID) among",
-    "ordered": "split into consecutive blocks among",
-    "client": "split by client among",
-    "copies": "copied to each of",
+    "iid": "at random (IID)",
+    "label": "by label (non-IID)",
+    "dirichlet": "by Dirichlet proportions (non-IID)",
+    "ordered": "into consecutive blocks",
+    "client": "by client",
 }
 # The options of a problem that have their own words, or that only say how a file is read.
 WORDED_OPTIONS = {"n", "data", "batch", "standardise", "weights", "sha256", "zero_based"}
@@ -157,14 +156,22 @@ def _describe_table(task: Task) -> str:
     return f"{task.data} ({task.samples:,} samples{owners}, {task.features:,} features)"
 
 
+def _describe_splits(tasks: Sequence[Task]) -> str:
+    """Return the words that the number of workers follows."""
+    if all(task.workers == 1 for task in tasks):
+        return "held by"
+    ways = either(SPLITS[task.split] for task in tasks if task.split != "copies")
+    phrases = [f"split {ways} among"] if ways else []
+    phrases += ["copied to each of"] if any(task.split == "copies" for task in tasks) else []
+    return either(phrases)
+
+
 def describe_data(tasks: Sequence[Task]) -> str:
     """Name the data and their split; nothing if no task has any."""
     phrases = list(dict.fromkeys(task.other_data for task in tasks if task.other_data))
     if tables := [task for task in tasks if task.data]:
         names = dict.fromkeys(map(_describe_table, tables))
-        splits = either(SPLITS[task.split] for task in tables).replace(" among or split", " or")
-        splits = splits if any(task.workers > 1 for task in tables) else "held by"
-        phrases.insert(0, f"{join_with_and(names)}, {splits} {_count_workers(tables)}")
+        phrases.insert(0, f"{join_with_and(names)}, {_describe_splits(tables)} {_count_workers(tables)}")
     return "; ".join(phrases)
 
 

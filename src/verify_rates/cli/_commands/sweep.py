@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import csv
 import math
 from collections.abc import Mapping, Sequence
 from pathlib import Path
@@ -12,6 +11,7 @@ import click
 
 from verify_rates._arguments.userfile import load_all
 from verify_rates._arguments.values import split
+from verify_rates._support.csv_text import as_csv
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import answer_first
@@ -161,12 +161,4 @@ def _write(rows: list[dict[str, Any]], path: str) -> None:
         }
         parquet.write_table(pyarrow.table(columns), path)
         return
-    with open(path, "w", newline="", encoding="utf-8") as file:
-        csv.writer(file).writerows(
-            map(_as_text, cells) for cells in [list(rows[0]), *(list(row.values()) for row in rows)]
-        )
-
-
-def _as_text(cell: object) -> object:
-    """An apostrophe keeps a spreadsheet from running a text as a formula."""
-    return f"'{cell}" if isinstance(cell, str) and cell.lstrip().startswith(("=", "+", "-", "@")) else cell
+    Path(path).write_text(as_csv(rows), encoding="utf-8", newline="")
