@@ -239,9 +239,9 @@ def test_each_source_has_its_choice_in_one_table():
 def test_the_table_has_the_choice_of_decos_rule(delays):
     (static,) = vr.compare("deco_static", latency="100ms", bandwidth="1Gbit/s", **QUICK).studies[0].points
     (point,) = delays.by_rule[0].points
-    assert point.tuned_settings == static.tuned_settings
+    assert (point.tuned_settings, point.rule_settings) == (static.tuned_settings, static.rule_settings)
     assert vr.simulate(point.experiment).time_to()["simulated_seconds"] == pytest.approx(point.tuned)
     stored = Comparison.from_dict(json.loads(delays.to_json()))
-    assert (
-        f"DeCo's rule {point.tuned_settings['tau']:g} " in in_one_line(stored) and "chosen by" in stored._repr_html_()
-    )
+    assert f"DeCo's rule, rounded {point.tuned_settings['tau']:g} " in in_one_line(stored)
+    assert f"delta = {point.rule_settings['delta']:g}, but the runs keep whole entries" in in_one_line(stored)
+    assert "chosen by" in stored._repr_html_()

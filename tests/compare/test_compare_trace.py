@@ -56,13 +56,26 @@ def test_deco_hides_a_constant_link_and_names_its_choice():
     chosen = static.tuned_settings
     assert adaptive.tuned == pytest.approx(static.tuned, rel=0.1)
     assert static.tuned == pytest.approx(0.1 * static.tuned_steps, abs=0.1 * (chosen["tau"] + 1))  # no step waits
-    assert f"is tau = {chosen['tau']:g} and delta = {chosen['delta']:.3g}. We wrote its rule from memory" in in_a_line(
-        result
-    )
+    # A step of 100 ms hides 1.6 Mbit, which is the whole model.
+    assert static.rule_settings == chosen
+    assert f"is tau = {chosen['tau']:g} and delta = {chosen['delta']:.3g}. We wrote its rule" in in_a_line(result)
     again = static.experiment
     assert again.hyper["tau"] == chosen["tau"]
     assert vr.simulate(again).time_to()["simulated_steps"] == static.tuned_steps
     assert "constant links" in in_a_line(result) and "starts in the trace" not in result.details()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("d", [8, 16])
+def test_the_ratio_of_the_rule_is_not_that_of_the_small_problem(d):
+    """A step of 100 ms hides 100 kbit.  Each of the model's 50,000 entries has 32 bits and an index of 16."""
+    asked = SMALL | {"problem": f"quadratic(d={d}, mu=0.5)", "collective": "uploads", "worst_case": False}
+    result = vr.compare("deco_static", latency="150ms", bandwidth="1Mbit/s", **asked)
+    (point,) = result.studies[0].points
+    assert point.rule_settings == {"tau": 3, "delta": pytest.approx(100_000 / 48 / 50_000, abs=1e-4)}
+    assert "is tau = 3 and delta = 0.0416. We wrote its rule from memory" in in_a_line(result)
+    assert f"Its runs use tau = 3 and delta = {1 / d:g}, since they keep whole entries" in in_a_line(result)
+    assert result.to_frame()["rule_delta"].iloc[0] == point.rule_settings["delta"]
 
 
 @pytest.mark.slow

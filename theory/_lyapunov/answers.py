@@ -42,7 +42,7 @@ class Obstacle(enum.Enum):
     """What seems to stand in the way of a bound."""
 
     STEP_SIZE = enum.auto()
-    CONSENSUS = enum.auto()  # the workers drift apart even without gradients
+    CONSENSUS = enum.auto()  # the workers drift apart at every step size
     BOUNDED_STEP = enum.auto()  # it cannot shrink every distance by a factor
     HETEROGENEITY = enum.auto()  # nothing bounds it
     GRADIENTS = enum.auto()  # nothing bounds their size

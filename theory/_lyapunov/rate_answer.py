@@ -126,8 +126,8 @@ def _statement(bounds: Bounds, proof: Proof) -> dict[str, object]:
 def advice(bounds: Bounds) -> Advice:
     """What may stand in the way of a bound."""
     setting = bounds.round.setting
-    if (disagreement := bounds.quadratics.slowest_agreement) and disagreement.grows:
-        return _advice_on_drift(disagreement, setting)
+    if (drift := bounds.quadratics.slowest_agreement) and (drift.grows or drift.grows_at_smaller_steps):
+        return _advice_on_drift(drift, setting)
     if _masks_beside_a_compressor(bounds.round):
         return Advice(MASKS_ARE_ANY)
     if bounds.round.operators:
@@ -166,13 +166,17 @@ def _masks_beside_a_compressor(scripted: ScriptedRound) -> bool:
 
 def _advice_on_drift(drift: Disagreement, setting: Setting) -> Advice:
     mixing = f", with the mixing eigenvalue {float(drift.eigenvalue):.6g}" if setting.mixing else ""
-    remedy = "A smaller step size may mend that."
+    remedy, obstacle = "A smaller step size may mend that.", Obstacle.STEP_SIZE
     if drift.grows_without_gradients:
         remedy = "They do so without gradients too, so a smaller step size is no cure; weaken the step of consensus."
+        obstacle = Obstacle.CONSENSUS
+    elif drift.grows_at_smaller_steps:
+        remedy, obstacle = "A smaller step size only slows that down.", Obstacle.CONSENSUS
+    factor = f"{drift.factor:.4g}" if drift.grows else f"1 + {drift.factor - 1:.2g}"
     return Advice(
         f"But the workers drift apart: {_instance(drift.member)}{mixing}, their squared differences grow "
-        f"by the factor {drift.factor:.4g} in a round. {remedy}",
-        Obstacle.CONSENSUS if drift.grows_without_gradients else Obstacle.STEP_SIZE,
+        f"by the factor {factor} in a round. {remedy}",
+        obstacle,
     )
 
 

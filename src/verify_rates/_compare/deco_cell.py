@@ -19,8 +19,11 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers.method import get_method
 
 
-def choose_by_rule(grid: Grid, entry: Entry, task: Task, plan: Plan) -> Cell | None:
-    """Return its choice at the plan's first batch; None if the rule is not about this method or this network."""
+def choose_by_rule(grid: Grid, entry: Entry, task: Task, plan: Plan) -> tuple[Cell, Cell] | None:
+    """Return its choices at the plan's first batch: for the runs, and for the timed model.
+
+    There are none if the rule is not about this method or this network.
+    """
     if grid.over.keys() != {DELAY, DELTA} or entry.method != get_method(BASE_METHOD):
         return None
     link = Link(**grid.fixed)
@@ -31,5 +34,6 @@ def choose_by_rule(grid: Grid, entry: Entry, task: Task, plan: Plan) -> Cell | N
         check_trace_options([with_rule], [task], plan)
     except UsageError:
         return None
-    chosen = convert_to(StaticDeco, Entrant.of(with_rule, task, plan)).complete({BATCHES: plan.batches[0]})
-    return {name: chosen[name] for name in grid.over}
+    entrant, batches = convert_to(StaticDeco, Entrant.of(with_rule, task, plan)), plan.batches[0]
+    chosen = entrant.complete({BATCHES: batches})
+    return {name: chosen[name] for name in grid.over}, entrant.choice_for_model(batches)

@@ -94,12 +94,14 @@ class MapMaker:
         """Tune the cell of DeCo's rule like any other, but at the user's batch, for which the rule has chosen it."""
         entry, *others = self.entries
         for task in () if others or self.plan.predict_only else self.tasks:
-            if cell := choose_by_rule(self.grid, entry, task, self.plan):
+            if choices := choose_by_rule(self.grid, entry, task, self.plan):
+                cell, for_model = choices
                 plan = replace(self.plan, axes=as_axes([self.grid.link_at(cell)]), batches=self.plan.batches[:1])
                 entrant = make_entrant(fix_at_cell(entry, cell), task, plan)
                 ((study,),) = compute_studies([entrant], self.jobs, self.scheduler)
                 (point,) = with_experiments(study, entrant, plan.axes[0]).points
-                yield replace(study, points=[replace(point, tuned_settings={**point.tuned_settings, **cell})])
+                point = replace(point, tuned_settings={**point.tuned_settings, **cell}, rule_settings=dict(for_model))
+                yield replace(study, points=[point])
 
     def _waits_for_proofs(self) -> bool:
         """Return whether proofs are still to come, and the runs can be shown before them without being made twice."""

@@ -23,6 +23,16 @@ def warnings_on_runs(history: History) -> Iterator[str]:
         yield f"warning: {count} runs diverged: {how}. Try a smaller {step_size}."
 
 
+def describe_divergence(history: History) -> str:
+    """Return a clause such as "3 of 8 runs diverge"; nothing if none does."""
+    count, total = int(history.growing.sum()), len(history.growing)
+    if not count:
+        return ""
+    runs = f"{count} of {total} runs" if count < total else "the run" if total == 1 else "the runs"
+    clause = f"{runs} {'diverges' if count == 1 else 'diverge'}"
+    return f"{clause}, as the workers' models drift apart" if history.drifts else clause
+
+
 def data_of_runs(history: History, clock: RunClock | None, longest: float = 0) -> dict:
     """``longest`` are the most steps that are timed, if they go beyond the runs."""
     warnings = list(warnings_on_runs(history))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from verify_rates._support.ignored_warning import warn_of_ignored
 from verify_rates._support.lazy_imports import later
@@ -35,7 +35,9 @@ def read_problem(problem: str | Oracle | None, workers: int | None, data: object
     if isinstance(problem, str) and not isinstance(own := problems().get(problem), type | None):
         problem = own
     if isinstance(problem, str) or not hasattr(problem, "grads") or data is not None:
-        return get_problem(problem, **options)
+        made = get_problem(problem, **options)
+        warn_of_idle_options(made, _unusual_options(made))
+        return made
     # To check an object would compute its constants, which a plain run may not need.
     return problem if workers in (None, problem.n) else with_options(problem, {"n": workers})
 
@@ -45,8 +47,31 @@ def option_names(problem: Oracle, changes: Options) -> set[str]:
     family = _family_of(problem)
     values = {} if family is None else family._options()
     names = {"data", "batch", *values, *(OF_A_SUM if isinstance(problem, Sum) else ())} - {"n", "seed", "sha256"}
-    idle = {name for name, (other, needed) in NEEDED_BY.items() if changes.get(other, values.get(other)) != needed}
-    return names - idle
+    return names - idle_options(problem, changes).keys()
+
+
+def idle_options(problem: Oracle, changes: Options | None = None) -> dict[str, str]:
+    """Return the options that have no effect after these changes, each with what it needs, as "shards=dirichlet"."""
+    family = _family_of(problem)
+    values = {} if family is None else family._options()
+    changed = {**values, **{name.removeprefix(PREFIX): value for name, value in (changes or {}).items()}}
+    return {
+        name: f"{other}={needed}"
+        for name, (other, needed) in NEEDED_BY.items()
+        if {name, other} <= values.keys() and changed.get(other) != needed
+    }
+
+
+def warn_of_idle_options(problem: Oracle, typed: Collection[str]) -> None:
+    for name, condition in idle_options(problem).items():
+        if name in typed:
+            warn_of_ignored(f"the option {name} of {problem.name} has no effect without {condition}")
+
+
+def _unusual_options(problem: Oracle) -> list[str]:
+    """Return those of ``NEEDED_BY`` that are not at their defaults."""
+    family = _family_of(problem)
+    return [name for name in NEEDED_BY if getattr(family, name, None) != getattr(type(family), name, None)]
 
 
 def with_options(problem: Oracle, changes: Options) -> Oracle:

@@ -24,7 +24,15 @@ from verify_rates._arguments.spellings import (
 )
 from verify_rates._arguments.values import on_a_problem, read_hyper
 from verify_rates._experiment import parts
-from verify_rates._experiment.problem_changes import PREFIX, in_place_of, option_names, read_problem, with_options
+from verify_rates._experiment.problem_changes import (
+    PREFIX,
+    idle_options,
+    in_place_of,
+    option_names,
+    read_problem,
+    warn_of_idle_options,
+    with_options,
+)
 from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, whole
@@ -197,6 +205,12 @@ class Experiment(views._Experiment, Packed):
             inner["network"] = {**(other.network or {}), **run_seconds.as_given(link)}
         if "delta" in changes:
             inner["compressor"] = sparsifier_at(changes.pop("delta"), other.compressor, method, other._problem.d)
+        if changes and (idle := idle_options(problem)).keys() & changes:
+            name = min(idle.keys() & changes)
+            raise UsageError(
+                f"unknown setting {name!r}: {method.name} has none, and the problem's has an effect only with "
+                f"{idle[name]}; set that, or write '{PREFIX}{name}'."
+            )
         for name in changes:
             known = [*method.hyper._fields, *ATTRIBUTES, "delta", "latency", "bandwidth", "compute", "size"]
             known += option_names(problem, {})
@@ -231,7 +245,9 @@ class Experiment(views._Experiment, Packed):
             options[name.removeprefix(PREFIX)] = changes.pop(name)
         if options.keys() <= {"n"} and options.get("n") in (None, problem.n):
             return problem
-        return with_options(problem, options)
+        changed = with_options(problem, options)
+        warn_of_idle_options(changed, options)
+        return changed
 
     def _following(self, changes: Mapping[str, object]) -> dict[str, object]:
         """Return the attributes that follow from these changes, unless they are changed too."""

@@ -17,7 +17,7 @@ from verify_rates.solvers._hyper.open_values import tied_value, values_without_d
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.solvers.compressors._two_way import TwoWay
+from verify_rates.solvers.compressors._two_way import TwoWay, two_way
 from verify_rates.solvers.method import at
 
 with later():
@@ -62,12 +62,16 @@ def first_step(experiment: Experiment) -> History:
 def missing_values(experiment: Experiment) -> dict[str, float]:
     """Return the method's usual values for those that have no default and are not given, as DGC's momentum."""
     usual = values_without_default(experiment._method)
-    missing = {name: value for name, value in usual.items() if name not in experiment.hyper}
+    return {name: usual_number(experiment, value) for name, value in usual.items() if name not in experiment.hyper}
+
+
+def usual_number(experiment: Experiment, usual: float | str) -> float:
+    """Return a method's usual value as a number.  It may follow from the sampled workers or from the compressor."""
     problem, constants = experiment._problem, {}
-    if "delta" in missing.values() and experiment.compressor is not None:
-        constants = get_compressor(as_run(experiment.compressor)).constants(problem.d)
-    share = (experiment.sampled or problem.n) / problem.n
-    return {name: tied_value(value, constants, share) for name, value in missing.items()}
+    if usual == "delta" and (given := as_run(experiment.compressor)) is not None:
+        uplink = links.uplink if (links := two_way(given)) else given
+        constants = get_compressor(uplink, problem.d).constants(problem.d)
+    return tied_value(usual, constants, (experiment.sampled or problem.n) / problem.n)
 
 
 def _schedules(experiment: Experiment, hyper: dict[str, object]) -> dict[str, list[float]]:

@@ -180,11 +180,17 @@ def ink_on(colour: ColorType) -> str:
 
 def finish(figure: Figure, series: Sequence[str] = ()) -> None:
     """Apply the user's colours, labels and title.  ``series`` names the methods, if the figure compares some."""
-    options = style()
+    options, spellings = style(), vars(figure).pop("_spellings", {})
     if "colors" in options:
-        style_overrides.recolour(_new_artists(figure), options["colors"], series)
+        colors = options["colors"]
+        if isinstance(colors, Mapping):
+            colors = style_overrides.with_drawn_names(colors, spellings, are_labels=False)
+        style_overrides.recolour(_new_artists(figure), colors, series)
     if "labels" in options:
-        style_overrides.relabel(_new_artists(figure), options["labels"], series)
+        labels = options["labels"]
+        if isinstance(labels, Mapping):
+            labels = style_overrides.with_drawn_names(labels, spellings, are_labels=True)
+        style_overrides.relabel(_new_artists(figure), labels, series)
     caption = vars(figure).get("_caption", _Caption())
     if "title" in options:
         _set_title(figure, options["title"])
@@ -198,6 +204,11 @@ def finish(figure: Figure, series: Sequence[str] = ()) -> None:
         style_overrides.fit_texts(figure)
         if len(figure.axes) == 1:
             style_overrides.make_room_for_legend(figure.axes[0])
+
+
+def set_spellings(figure: Figure, spellings: Mapping[str, str]) -> None:
+    """Note the other names by which a user's labels and colours may mean a drawn name, as "sgd" means "SGD"."""
+    vars(figure).setdefault("_spellings", {}).update(spellings)
 
 
 def set_caption(figure: Figure, text: str) -> None:

@@ -17,13 +17,13 @@ from matplotlib.colors import to_hex
 from matplotlib.lines import Line2D
 
 from verify_rates._plots import figures
+from verify_rates._plots.curves.colours import COLOURS
 from verify_rates._support.plain_data import no_formula
 from verify_rates.solvers._engine.history import History
 
 _ATTRIBUTE = "_drawn_run"
 SAME_CURVE = 0.03  # the relative distance within which one line hides another
 WIDER = 1.5  # points by which a hidden line is widened
-PALETTE = [figures.BLUE, figures.ORANGE, figures.TEAL, figures.MAGENTA, figures.CYAN, figures.BLACK]
 HIDDEN = "_hidden"  # a legend leaves out a label that begins with an underscore
 # The style of each curve that is known about a run.  Its entry in the legend is shared by all runs.
 STYLES = {"proved bound": "--", "exact expectation": ":"}
@@ -57,6 +57,11 @@ class DrawnRun:
         """Note its present look, so that a user's changes can be told from it."""
         self._as_drawn = {one: (one.get_label(), _colour_of(one)) for one in self.artists}
         setattr(self.curve, _ATTRIBUTE, self)
+
+    def paint(self, colour: str) -> None:
+        for artist in self.artists:
+            artist.set(color=colour)
+        self.remember()
 
     def reduce(self, name: str, free_colour: str) -> None:
         """Leave one colour and one entry, unless the user has named several of its curves."""
@@ -115,7 +120,7 @@ def settings_of(history: History, quantity: str, network: object) -> dict[str, s
     return {name: no_formula(str(text)) for name, text in texts.items()} | values
 
 
-def _names_of(runs: Sequence[DrawnRun]) -> list[str]:
+def names_of(runs: Sequence[DrawnRun]) -> list[str]:
     """Name each run by the settings that have several values.  Runs that differ in none are numbered."""
 
     def varies(key: str) -> bool:
@@ -132,8 +137,8 @@ def name_by_differences(axes: Axes) -> None:
     """Reduce all runs on the axes, and write their legend."""
     runs = runs_on(axes)
     used: list[str] = []
-    for run, name in zip(runs, _names_of(runs), strict=True):
-        run.reduce(name, min(PALETTE, key=lambda colour: used.count(to_hex(colour))))
+    for run, name in zip(runs, names_of(runs), strict=True):
+        run.reduce(name, min(COLOURS, key=lambda colour: used.count(to_hex(colour))))
         used.append(_colour_of(run.curve))
     if len({run.settings["quantity"] for run in runs}) > 1:
         axes.set_ylabel("value of each measure")

@@ -54,6 +54,14 @@ def test_a_drift_is_named_with_its_remedy(method, gamma, graph, remedy):
     assert remedy in why
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("gamma", "factor"), [(0.2, "1.44"), (1e-5, "1 + 2e-05")])
+def test_no_smaller_step_is_advised_against_a_drift_at_every_step(gamma, factor):
+    """The nodes add 3 W times their updates, so at the eigenvalue -1/3 their differences grow by 1 + gamma L."""
+    why = vr.rate("aet_sgd", {"gamma": gamma}, mu=0.1, zeta2_star=1, workers=4, mixing=(-1 / 3, 1 / 3)).why
+    assert f"by the factor {factor} in a round. A smaller step size only slows that down." in why
+
+
 class Model(NamedTuple):
     x: vr.Shared
 

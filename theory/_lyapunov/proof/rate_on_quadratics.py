@@ -54,6 +54,8 @@ SCALING_DENOMINATOR = 10**6  # of the number by which a compressor multiplies
 ROUNDING = 1e-9  # a floor in doubles is lowered by this share
 MAX_DOUBLINGS = 24  # of the rounds whose noise is summed; more would let the rounding grow beyond ROUNDING
 CLEAR_GROWTH = 1.001  # a factor in doubles above this is no rounding of 1
+SLIGHT_GROWTH = 1 + 1e-6  # here the term of lowest order in the step size decides whether a factor exceeds 1
+MAX_DECADES = 20  # by which a curvature is lowered to get there
 MAX_COIN_PLACES = 16  # the second moments of more places are not formed
 MANY_PLACES = 10  # from here on, doubles say which quadratics are worth their exact factor
 MEASURES = ("distance", "function_gap", "grad_norm")  # multiples of the squared distance on a quadratic
@@ -228,6 +230,22 @@ class Disagreement(NamedTuple):
     def grows_without_gradients(self) -> bool:
         """Whether that is so on a flat function too."""
         return replace(self.member, curvature=ZERO).deviation_factor(self.eigenvalue) > CLEAR_GROWTH
+
+    @property
+    def grows_at_smaller_steps(self) -> bool:
+        """Whether the growth fades with the step size, but never turns into a decay, as that by 1 + gamma L.
+
+        A smaller step size acts like a smaller curvature.  So that is lowered until the growth is slight.
+        """
+        if abs(replace(self.member, curvature=ZERO).deviation_factor(self.eigenvalue) - 1) > ROUNDING:
+            return False
+        factor, member = self.factor, self.member
+        for _ in range(MAX_DECADES):
+            if factor <= SLIGHT_GROWTH:
+                return factor > 1 + ROUNDING
+            member = replace(member, curvature=member.curvature / 10)
+            factor = member.deviation_factor(self.eigenvalue)
+        return False
 
 
 @dataclass(frozen=True)

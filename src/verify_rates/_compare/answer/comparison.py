@@ -85,6 +85,7 @@ OPTIONAL = (
     "facts",
     "by_rule",
     "tunes_more",
+    "rule_settings",
 )
 # The times that come first in a frame: of the bound; of runs at its step size, on our hard function and on the data; of
 # tuned runs; of the quadratic model; and the time that an explicit function forces.
@@ -297,9 +298,9 @@ def _table_rows(result: Comparison) -> Iterator[dict[str, object]]:
         for index, (cell, point) in enumerate(zip(cells, study.points, strict=True)):
             fields = {name: getattr(point, name) for name in vars(point) if name not in NO_COLUMNS}
 
-            # Each setting gets a column: H for the bound, tuned_H for the runs, and predicted_H.
+            # Each setting gets a column: H for the bound, tuned_H for the runs, predicted_H, and rule_tau.
             settings = dict(fields.pop("settings"))
-            for source in ("tuned", "predicted"):
+            for source in ("tuned", "predicted", "rule"):
                 settings |= {f"{source}_{name}": value for name, value in fields.pop(f"{source}_settings").items()}
 
             leading = {"problem": study.problem, "method": study.method, **cell, "basis": str(study.basis)}

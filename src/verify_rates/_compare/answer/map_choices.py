@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 from verify_rates._compare.answer.panels import Map, Panel, Source, format_tick
 from verify_rates._compare.answer.result import Point
-from verify_rates._pricing.number_formats import format_number
+from verify_rates._compare.answer.tables import format_setting
+from verify_rates._pricing.number_formats import format_number, format_range
 from verify_rates._support.screen import Table
 from verify_rates._tuning.question.grid import Cell
 
@@ -39,9 +40,26 @@ def _list_choices(result: Map, row: Sequence[Panel]) -> Iterator[tuple[str, Cell
         yield CHOOSERS[panel.source] + tie, panel.cells[index], panel.studies[0].points[index]
     for study in result.by_rule:
         if study.problem == row[0].sgd.problem:
-            yield RULE, study.points[0].tuned_settings, study.points[0]
+            (point,) = study.points
+            yield f"{RULE}, rounded" if _is_rounded(point) else RULE, point.tuned_settings, point
+
+
+def describe_choices(choices: Sequence[Mapping[str, float]]) -> str:
+    """Write the delays and the ratios of some choices, as "tau = 2 and delta = 0.01 to 0.1"."""
+    ranges = {name: format_range([one[name] for one in choices], format_setting) for name in QUANTITIES}
+    return " and ".join(f"{name} = {values}" for name, values in ranges.items())
+
+
+def _is_rounded(point: Point) -> bool:
+    """A result of an earlier release has only the rounded values."""
+    own, of_runs = point.rule_settings, point.tuned_settings
+    return not own or describe_choices([own]) != describe_choices([of_runs])
 
 
 def explain_choices(result: Map) -> str:
     rule = f" {RULE} keeps your batch, and we wrote it from memory." if result.by_rule else ""
+    points = [point for study in result.by_rule for point in study.points if point.rule_settings]
+    if any(map(_is_rounded, points)):
+        own = describe_choices([point.rule_settings for point in points])
+        rule += f" It chooses {own}, but the runs keep whole entries of the problem."
     return f"The batches a step are those of the runs; a prediction or a bound chooses its own.{rule}"

@@ -112,6 +112,7 @@ class Point:
     at_prediction : on the data, at that choice.
     prediction_failed : those two differ by more than a factor of 1.5, or tuned runs are twice as fast.
     tunes_more : the runs have tuned values that the prediction has not, so it is held against ``at_prediction``.
+    rule_settings : the choice of DeCo's rule for the timed model.  The runs round it to whole entries of the problem.
     forced : what an explicit function of the bound's class forces, at the best choice for it.
     settings, gamma : with which the bound needs the fewest seconds.
     pace : the seconds of one step at these settings.
@@ -154,6 +155,7 @@ class Point:
     turned_off: str = ""
     reduces_to: str = ""
     tunes_more: bool = False
+    rule_settings: dict[str, float] = field(default_factory=dict)
     _experiment: Pending[Experiment | None] | None = field(default=None, compare=False, repr=False)
 
     @property

@@ -25,16 +25,27 @@ def name_rivals(records: Sequence[Record]) -> dict[str, str]:
     names = {}
     for typed, record in rivals.items():
         own = [name for name in record.setting.labels if name not in dict(record.setting.place)]
-        names[typed] = ", ".join(_name_value(name, record, records) for name in own) or record.title
+        names[typed] = ", ".join(name_value(name, record, records) for name in own) or record.title
     return names if len(set(names.values())) == len(names) else {typed: without_folders(typed) for typed in names}
 
 
 def name_place(record: Record, records: Sequence[Record], left_out: Collection[str] = ()) -> list[str]:
     """Name the task and the network of a setting, as far as the sweep varies them."""
-    return [_name_value(name, record, records) for name, _ in record.setting.place if name not in left_out]
+    return [name_value(name, record, records) for name, _ in record.setting.place if name not in left_out]
 
 
-def _name_value(name: str, record: Record, records: Sequence[Record]) -> str:
+def name_curve(record: Record, records: Sequence[Record], along: str = "") -> str:
+    """Name a setting by all that varies, but for the quantity ``along`` which its curve runs."""
+    setting = record.setting
+    of_rival = [name for name in setting.labels if name not in dict(setting.place)]
+    if along in of_rival:
+        names = [name_value(name, record, records) for name in of_rival if name != along]
+    else:
+        names = [name_rivals(records)[name_of_rival(record)]] if of_rival else []
+    return ", ".join([*names, *name_place(record, records, left_out=[along])])
+
+
+def name_value(name: str, record: Record, records: Sequence[Record]) -> str:
     """Two values may have one usual name, as two files in different folders do.  They then keep the typed ones."""
     examples = {one.setting.typed(name): one for one in reversed(records)}
     usual = [_usual_name(name, one, list(examples.values())) for one in examples.values()]

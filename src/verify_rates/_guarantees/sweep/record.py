@@ -55,6 +55,7 @@ class Checked:
     ----------
     take : whether their error is that of the ``LAST_ITERATE``, or its ``MEAN`` or ``WEIGHTED_MEAN``.
     costs : until the target: "simulated" and "proved", and where they are known "expected", "predicted" and "claimed".
+        The simulated one is inf if the runs diverge, and NaN if they only end before they arrive.
     shown : the kinds among these that a table shows.
     steps : the length of the runs.
     has_proofs : False if the user has left them out.
@@ -73,6 +74,10 @@ class Checked:
     has_theorem: bool
     has_claim: bool
     largest_rate: float | None
+
+    @property
+    def diverges(self) -> bool:
+        return math.isinf(self.costs["simulated"].steps)
 
     def is_like(self, other: Checked) -> bool:
         """Return whether both errors may share an axis.  A mean is held only against a mean."""

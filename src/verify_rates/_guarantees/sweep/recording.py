@@ -19,6 +19,8 @@ from verify_rates._guarantees.timing import Timing
 from verify_rates.solvers._engine.run_cache import keeping_runs
 from verify_rates.theory._notation.units import with_prefix
 
+AS_LONG_AS_THE_RUNS = ("simulated", "expected")  # the kinds of time that are known only up to their last step
+
 
 def records_of(answers: Guarantees) -> list[Record]:
     records = [_make_record(answers, name, error) for name, error in choose_compared_errors(answers).items()]
@@ -56,6 +58,8 @@ def _record_checked_runs(timing: Timing, meter: Meter) -> Checked:
     answer, costs = timing.answer, {}
     for kind, steps in timing.steps.items():
         costs[kind] = meter.cost(steps)._replace(seconds=timing.seconds(kind))
+        if kind in AS_LONG_AS_THE_RUNS and math.isinf(steps) and not answer.history.growing.any():
+            costs[kind] = meter.cost(math.nan)  # longer runs might arrive
         if kind != "simulated" and meter.has_varying_messages:
             costs[kind] = costs[kind]._replace(bits=math.nan)
     if not answer._has_proofs:

@@ -16,8 +16,7 @@ Naming = Callable[[Record], str]
 
 
 def name_of_rival(record: Record) -> str:
-    shared = dict(record.setting.place)
-    return short_name(" ".join(label for name, label in record.setting.labels.items() if name not in shared))
+    return record.setting.name_of_rival
 
 
 AS_TYPED: Sequence[Naming] = (

@@ -8,7 +8,9 @@ from dataclasses import replace
 
 from verify_rates._experiment import caveats
 from verify_rates._experiment.caveats import WARNING, Caveat, Kind
-from verify_rates._experiment.runs import setup_of
+from verify_rates._experiment.plain_runs import describe_divergence
+from verify_rates._experiment.problem_changes import PREFIX, idle_options
+from verify_rates._experiment.runs import setup_of, usual_number
 from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.report import (
@@ -49,6 +51,8 @@ def find_caveats(answer: Guarantee, setting: Setting, timing: Timing, tuned: Tun
     """Return those that do not depend on the other settings."""
     found = [
         *_find_in_tuning(timing),
+        *_find_in_runs(timing.answer, tuned),
+        *_find_idle_options(setting),
         *find_in_task(answer, typed_delta(setting)),
         *_find_in_measure(answer, tuned.measure if tuned and tuned.were_run else timing.measure),
         *(_find_in_bound(answer, timing, tuned) if answer._has_proofs else ()),
@@ -62,13 +66,30 @@ def _find_in_tuning(timing: Timing) -> Iterator[Caveat]:
     if (tuning := timing.answer._tuning) is None:
         return
     if tuning.runs.shortfall:
-        yield Caveat(Kind.NO_TUNED_TIME, f"there is no tuned time, since {tuning.runs.shortfall}", is_warning=True)
+        # At a given learning rate, the checked runs have the same values.
+        divergence = describe_divergence(timing.answer.history) if tuning.has_given_rate else ""
+        reason = f"at the given learning rate, {divergence}" if divergence else tuning.runs.shortfall
+        yield Caveat(Kind.NO_TUNED_TIME, f"there is no tuned time, since {reason}", is_warning=True)
     for name, declared in tuning.question.setup.method.tuned.items():
         value = tuning.runs.hyper.get(name)
         if value and value in (declared.low, declared.high):  # nothing lies below 0
             yield Caveat(Kind.END_OF_RANGE, f"the tuned {name} = {value:g} is at the end of its range")
     for doubt in tuning.runs.doubts:
         yield _from_sentence(Kind.DOUBTFUL_ORDER, doubt, advice_after="; ", is_warning=True)
+
+
+def _find_in_runs(answer: Guarantee, tuned: Tuned | None) -> Iterator[Caveat]:
+    """Tuned runs take the place of the untuned ones, and have their own caveats."""
+    if not (tuned and tuned.were_run) and (divergence := describe_divergence(answer.history)):
+        yield Caveat(Kind.DIVERGENCE, divergence, is_warning=True)
+
+
+def _find_idle_options(setting: Setting) -> Iterator[Caveat]:
+    """Rows that differ only in such an option would read as if it did not matter."""
+    for name, condition in idle_options(setting.experiment.problem).items():
+        if PREFIX + name in setting.labels:
+            fact = f"the problem's option {name} is varied without effect"
+            yield Caveat(Kind.IDLE_OPTION, fact, f"; it needs {condition}", is_warning=True)
 
 
 def _find_in_measure(answer: Guarantee, timed: str) -> Iterator[Caveat]:
@@ -122,7 +143,7 @@ def _find_in_values(answer: Guarantee, setting: Setting, tuned: Tuned | None) ->
         if name in (*given, *chosen) or values[name] != default:
             continue
         usual, is_count = method.usual.get(name, default), name not in method._real_names
-        if usual != default and not is_idle:
+        if usual_number(setting.experiment, usual) != default and not is_idle:
             untuned.append(f"{name} = {default:g} (where {usual} is usual)")
         elif name in undeclared or (default > 1 if is_count else default and name in may_matter):
             untuned.append(f"{name} = {default:g}")  # the others only switch a part of the step off

@@ -100,7 +100,8 @@ class _Layout:
             cells.append(_write_value(checked.values, value) if is_checked else "")
         for kind in self.kinds:
             is_shown = kind in checked.shown if is_checked else kind == "proved"
-            missing = f"over {checked.steps:,} steps" if kind == "simulated" else "no time"
+            without_arrival = "diverges" if checked.diverges else f"over {checked.steps:,} steps"
+            missing = without_arrival if kind == "simulated" else "no time"
             cells.append(write(checked.costs[kind], missing) if is_shown else "")
         return cells
 

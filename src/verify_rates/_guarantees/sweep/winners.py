@@ -104,7 +104,7 @@ def describe_winners(records: Sequence[Record], *, has_proofs: bool) -> list[str
         return [NO_RANKING]
 
     unranked = {place: reason for place, race in groups.items() if (reason := _why_no_winner(race))}
-    races = {place: race for place, race in groups.items() if place not in unranked}
+    races = {place: race for place, race in groups.items() if place not in unranked and len(race) > 1}
     places, units = _in_order(groups), units_of(records)
     opening = "At the given learning rates" if has_only_given_rates(records) else "In tuned runs"
     sentences = [f"{opening}, {outcome}." for outcome in _on_runs(races, places, units)]

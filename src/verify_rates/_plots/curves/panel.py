@@ -41,9 +41,18 @@ class Curve(NamedTuple):
 
 
 def draw_curves(
-    axes: Axes, curves: Sequence[Curve], target: float | None, *, scale: str | None = None, smooth: bool = False
+    axes: Axes,
+    curves: Sequence[Curve],
+    target: float | None,
+    *,
+    scale: str | None = None,
+    smooth: bool = False,
+    looks: Sequence[int] | None = None,
 ) -> list[Line2D]:
-    """Return a line for each curve.  Unless it is given, the ``scale`` of the costs follows from their lengths."""
+    """Return a line for each curve.  Unless it is given, the ``scale`` of the costs follows from their lengths.
+
+    ``looks`` has the number of each curve's colour, dashes and marker.  By default they go in order.
+    """
     ends = [curve.end for curve in curves]
     scale = scale or ("log" if 0 < WIDE * min(ends) < max(ends) else "linear")
     left = min(min(curve.cost[curve.cost > 0], default=math.inf) for curve in curves)
@@ -51,14 +60,15 @@ def draw_curves(
 
     lines = []
     for number, curve in enumerate(curves):
+        look = looks[number] if looks else number
         rows = np.array([curve.cost, curve.mean, curve.low, curve.high])
         rows = rows[:, curve.cost > 0] if scale == "log" else rows
         is_random = (curve.high > curve.low).any()
         cost, mean, low, high = _smoothed(rows, (left, right), scale) if smooth and is_random else rows
-        (line,) = axes.plot(cost, mean, linestyle=DASHES[number], color=COLOURS[number], marker=MARKERS[number])
+        (line,) = axes.plot(cost, mean, linestyle=DASHES[look], color=COLOURS[look], marker=MARKERS[look])
         line.set_markevery(_marked_points(cost[cost <= min(right, curve.end)], scale, (number + 0.5) / len(curves)))
         if is_random:
-            axes.fill_between(cost, low, high, color=COLOURS[number], alpha=BAND_ALPHA, linewidth=0)
+            axes.fill_between(cost, low, high, color=COLOURS[look], alpha=BAND_ALPHA, linewidth=0)
         lines.append(line)
     if target is not None:
         axes.axhline(target, color=GREY, linewidth=0.6, zorder=1)

@@ -29,6 +29,7 @@ from verify_rates._guarantees.sweep.rows import as_plain_row
 from verify_rates._plots import canvas, venue_styles
 from verify_rates._plots.curves.colours import COLOURS, GREY
 from verify_rates._plots.curves.panel import HIGHEST, Curve, draw_curves, label_target, scale_costs
+from verify_rates._plots.guarantees.looks import number_rivals
 from verify_rates._plots.history import QUANTITIES, check_format
 from verify_rates._support.plain_data import no_formula
 from verify_rates._support.progress import shown, stage
@@ -69,13 +70,14 @@ class _Panel(NamedTuple):
     title: str
     rivals: Sequence[_Series]
     band_seeds: int
+    looks: Sequence[int]
 
 
 def choose_units(x: Units, settings: Collection[Setting]) -> list[str]:
     """Return the axes, and refuse a figure with too many curves or panels."""
     first = next(iter(settings))
     units = read_units(x, first)
-    if (curves := sum(one.place == first.place for one in settings)) > len(COLOURS):
+    if (curves := len({one.name_of_rival for one in settings})) > len(COLOURS):
         raise UsageError(f"a panel has up to {len(COLOURS)} curves, not {curves}; vary fewer values.")
     if (panels := len({_key_of_panel(one, unit) for unit in units for one in settings})) > MOST_PANELS:
         raise UsageError(f"a figure has up to {MOST_PANELS} panels, not {panels}; draw against rounds, or vary less.")
@@ -113,15 +115,16 @@ def errors_figure(
 
     with nullcontext() if "ax" in style else venue_styles.context(canvas.settings("neurips")):
         figure, grid = _make_axes(len(panels), len(units))
-        has_bounds = False
+        has_bounds, entries = False, {}
         for axes, panel in zip(grid, panels, strict=True):
             lines = _draw_runs(axes, panel, xscale or ("log" if bounds else None), is_last=axes is grid[-1])
-            for line, label in zip(lines, labels.values(), strict=True):
-                line.set_label(label)
+            for line, series in zip(lines, panel.rivals, strict=True):  # after an interrupt, a panel may lack some
+                entries[typed := name_of_rival(series.record)] = line
+                line.set_label(labels[typed])
             has_bounds |= bounds and _draw_bounds(axes, panel, lines)
         figure.align_xlabels(grid)
         of_bounds = [Line2D([], [], color=GREY, linestyle="--", label="proved bound")] if has_bounds else []
-        _draw_legend(grid[0], [*lines, *of_bounds])
+        _draw_legend(grid[0], [*(entries[typed] for typed in labels), *of_bounds])
         canvas.set_caption(figure, caption_of_errors(answers, records, units, style.get("labels"), bounds=bounds))
         with canvas.restyled(_remaining_style(names, labels)):
             canvas.save(figure, path, {"rows": list(map(as_plain_row, records))}, list(labels.values()))
@@ -154,16 +157,17 @@ def _collect_series(answers: Guarantees, records: Sequence[Record]) -> list[_Ser
 
 def _arrange(series: Sequence[_Series], units: Sequence[str]) -> list[_Panel]:
     records, panels = [one.record for one in series], []
-    band_seeds = count_band_seeds(one.drawn for one in series)
+    band_seeds, numbers = count_band_seeds(one.drawn for one in series), number_rivals(records)
     for unit in units:
         groups: dict[object, dict[str, _Series]] = {}
         for one in series:
             groups.setdefault(_key_of_panel(one.record.setting, unit), {})[name_of_rival(one.record)] = one
-        for first, *others in (group.values() for group in groups.values()):
+        for group in groups.values():
+            first, *others = group.values()
             if any(one.drawn.measure != first.drawn.measure for one in others):
                 raise UsageError("the settings record different errors; give all of them the same measure.")
             title = ", ".join(name_place(first.record, records, _idle_quantities(first.record.setting, unit)))
-            panels.append(_Panel(unit, title, [first, *others], band_seeds))
+            panels.append(_Panel(unit, title, [first, *others], band_seeds, [numbers[typed] for typed in group]))
     return panels
 
 
@@ -204,7 +208,7 @@ def _draw_runs(axes: Axes, panel: _Panel, scale: str | None, *, is_last: bool) -
     is_timed = any(one.drawn.is_tuned and one.drawn.measure == one.record.measure for one in panel.rivals)
     target = first.record.target * first.first_error if is_timed else None
     curves = [_make_curve(one, panel.unit, panel.band_seeds) for one in panel.rivals]
-    lines = draw_curves(axes, curves, target, scale=scale)
+    lines = draw_curves(axes, curves, target, scale=scale, looks=panel.looks)
 
     measure = first.drawn.measure
     is_standard = measure in QUANTITIES and measure in setup_of(first.runs).standard

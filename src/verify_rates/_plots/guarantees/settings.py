@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import math
 import re
 from collections.abc import Collection, Mapping, Sequence
@@ -23,11 +22,14 @@ from verify_rates._guarantees.grid import AMOUNTS, Setting, format_amount, short
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.axes import choose_shared_error, read_axis
 from verify_rates._guarantees.sweep.caption import caption_of_plot, records_for_plot
+from verify_rates._guarantees.sweep.names import name_curve, name_value
 from verify_rates._guarantees.sweep.record import Record, has_only_given_rates
 from verify_rates._guarantees.sweep.rows import learning_rate_of
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._plots import canvas, figures, shared_axes
+from verify_rates._plots.curves.colours import COLOURS
+from verify_rates._plots.guarantees.looks import colour_curves
 from verify_rates._plots.history import QUANTITIES, SIZE, X_LABELS, check_format, guarantees_figure
 from verify_rates._pricing.number_formats import format_range
 from verify_rates._support.plain_data import no_formula
@@ -47,14 +49,15 @@ def choose_axis(x: str | None, settings: Collection[Setting]) -> str:
     """Return the axis of the figure, and refuse one with more curves than colours."""
     first = next(iter(settings))
     x = read_axis(x, first)
-    curves = len({_name_of_curve(setting, "" if x in X_LABELS else x) for setting in settings})
-    if curves > len(shared_axes.PALETTE):
+    curves = len({_typed_name(setting, "" if x in X_LABELS else x) for setting in settings})
+    if curves > len(COLOURS):
         advice = f"draw the times, as by x='{list(first.labels)[-1]}'" if x in X_LABELS else "vary fewer values"
-        raise UsageError(f"a figure has up to {len(shared_axes.PALETTE)} curves, not {curves}; {advice}.")
+        raise UsageError(f"a figure has up to {len(COLOURS)} curves, not {curves}; {advice}.")
     return x
 
 
-def _name_of_curve(setting: Setting, x: str) -> str:
+def _typed_name(setting: Setting, x: str) -> str:
+    """Return a curve's name from the values as they were typed.  A user's labels and colours may have it as a key."""
     return ", ".join(
         shared_axes.describe_value(name, value)
         if name in ("tau", "beta", "H") and isinstance(value, int | float)
@@ -98,17 +101,35 @@ def _figure_of_errors(
         runs = shared_axes.runs_on(axes)
         if len(runs) == len(records) and all(run._is_reduced for run in runs):
             for run, record, drawn in zip(runs, records, shown, strict=True):
-                if "method" in record.setting.labels:
-                    name = record.setting.typed("method")
-                    run.settings["method"] = no_formula(name)
-                    run.settings |= {f"hyper {typed}": "" for typed in re.findall(r"(\w+) ?=", name)}
                 if record.checked.has_bound and not drawn.ok:
                     run.remark = " (bound on another error)"
-            shared_axes.name_by_differences(axes)
+            _give_looks(axes, runs, records)
         if legend := axes.get_legend():
             legend.set_title("\n".join(filter(None, ["untuned runs", legend.get_title().get_text()])), legend.prop)
 
     return guarantees_figure(shown, None, path, x, [None] * len(shown), caption, name_runs)
+
+
+def _give_looks(axes: Axes, runs: Sequence[shared_axes.DrawnRun], records: Sequence[Record]) -> None:
+    """Give each run the name and the colour that it has in the other figures."""
+    for run, record in zip(runs, records, strict=True):
+        if "method" in record.setting.labels:
+            name = record.setting.typed("method")
+            run.settings["method"] = no_formula(name)
+            run.settings |= {f"hyper {typed}": "" for typed in re.findall(r"(\w+) ?=", name)}
+    typed_names = [(name, name + run.remark) for name, run in zip(shared_axes.names_of(runs), runs, strict=True)]
+
+    colours = colour_curves({record.setting.name: [record] for record in records}, records)
+    for run, record in zip(runs, records, strict=True):
+        rates = [f"hyper {name}" for name in LEARNING_RATES if name not in record.given]  # the tool has chosen them
+        kept = {key: text for key, text in run.settings.items() if key in ("quantity", *rates)}
+        run.settings = {"name": no_formula(name_curve(record, records)), **kept}
+        run.remark = run.remark if record.checked.has_proofs else ""  # no bound was looked for
+        run.paint(colours[record.setting.name])
+    shared_axes.name_by_differences(axes)
+
+    for spellings, name, run in zip(typed_names, shared_axes.names_of(runs), runs, strict=True):
+        canvas.set_spellings(axes.figure.figure, dict.fromkeys(spellings, name + run.remark))
 
 
 def _with_curve(answer: Guarantee, like: Guarantee) -> Guarantee:
@@ -130,20 +151,28 @@ def _draw_times(axes: Axes, answers: Guarantees, records: Mapping[str, Record], 
     }
     goal, *others = dict.fromkeys(goals.values())
     unit = "seconds" if all(record.network for record in records.values()) else "steps"
-    places = _place_settings(axes, answers._settings, x)
+    places, every = _place_settings(axes, records, x), list(records.values())
     curves: dict[str, list[str]] = {}
-    for name in sorted(answers, key=places.__getitem__):
-        # Times of different errors never share a curve.
-        parts = [_name_of_curve(answers._settings[name], x), goals[name].lower() if others and x != "target" else ""]
-        label = ", ".join(filter(None, parts)) or no_formula(shared_axes.method_title(answers[name].history))
+    typed_labels: dict[str, str] = {}
+    for name, record in records.items():
+        own_goal = goals[name].lower() if others and x != "target" else ""  # different errors never share a curve
+        label, typed = (
+            ", ".join(filter(None, [text, own_goal])) or no_formula(record.title)
+            for text in (no_formula(name_curve(record, every, along=x)), _typed_name(record.setting, x))
+        )
         curves.setdefault(label, []).append(name)
+        typed_labels[label] = typed
+    curves = {label: sorted(names, key=places.__getitem__) for label, names in curves.items()}
+    colours = colour_curves({label: [records[name] for name in names] for label, names in curves.items()}, every)
 
     times = {name: _times_to_draw(record, unit) for name, record in records.items()}
     styles = LINES | {"simulated": UNTUNED} if is_tuned else LINES
     lines = {kind: line for kind, line in styles.items() if any(kind in one for one in times.values())}
     has_gaps, earlier, intervals = False, len(axes.lines), []
-    for colour, (label, names) in zip(itertools.cycle(shared_axes.PALETTE), curves.items()):
-        entry = label if is_tuned else label + _name_rates([records[name] for name in names])
+    for label, names in curves.items():
+        rates = "" if is_tuned else _name_rates([records[name] for name in names])
+        entry, colour = label + rates, colours[label]
+        canvas.set_spellings(axes.figure.figure, {typed_labels[label] + rates: entry})
         for kind, (style, marker) in lines.items():
             values = np.array([times[name].get(kind) for name in names], float)
             has_gaps |= kind in RUNS and not np.isfinite(values[[kind in times[name] for name in names]]).all()
@@ -209,9 +238,14 @@ def _draw_legend(axes: Axes, lines: dict[str, tuple[str, str]], *, has_gaps: boo
         figure.set_figheight(figure.get_figheight() + legend.get_window_extent().height / figure.dpi)
 
 
-def _place_settings(axes: Axes, settings: dict[str, Setting], x: str) -> dict[str, float]:
+def _place_settings(axes: Axes, records: Mapping[str, Record], x: str) -> dict[str, float]:
     """Set up the axis, and return each setting's place on it.  Values that are no numbers stand side by side."""
+    settings = {name: record.setting for name, record in records.items()}
     texts = {name: no_formula(one.typed(x)) for name, one in settings.items()}
+    if x in ("method", "compressor"):
+        titles = {name: no_formula(name_value(x, record, list(records.values()))) for name, record in records.items()}
+        canvas.set_spellings(axes.figure.figure, {texts[name]: title for name, title in titles.items()})
+        texts = titles
     if is_number := all(one.number(x) is not None for one in settings.values()):
         places = {name: cast(float, one.number(x)) for name, one in settings.items()}
         texts = {name: format_amount(x, place) for name, place in places.items()} if x in AMOUNTS else texts

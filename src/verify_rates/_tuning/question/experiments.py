@@ -14,6 +14,7 @@ import numpy as np
 
 from verify_rates._experiment.parts import as_run, comparable
 from verify_rates._experiment.record import FULL_PASS, Experiment, in_numbers
+from verify_rates._experiment.runs import usual_number
 from verify_rates._pricing.axes import READERS
 from verify_rates._pricing.run_seconds import as_given, with_defaults, without_defaults
 from verify_rates._tuning.question.entries import DELAY, MethodSpec, read_entry
@@ -77,7 +78,8 @@ def warn_of_defaults(experiments: Sequence[Experiment], given: Mapping[str, obje
     for one in experiments:
         method, own = one._method, {*(one.hyper.keys() - one._chosen), *varied, *one._method.tuned}
         defaults = {name: value for name, value in method.hyper._field_defaults.items() if name not in own}
-        for name in (name for name, value in defaults.items() if method.usual.get(name, value) != value):
+        numbers = {name: usual_number(one, value) for name, value in method.usual.items() if name in defaults}
+        for name in (name for name, value in defaults.items() if numbers.get(name, value) != value):
             usual = f"its usual {name} = {method.usual[name]}"
             yield f"Warning: compare gives {method.name} {usual}, where simulate takes {defaults[name]:g}"
 

@@ -13,7 +13,8 @@ two are entrants on a single network.
 
 DeCo's rule tries two delays: the least one that covers the latency, and the next.  Each gets the largest delta at which
 no step waits for a message.  Of these two pairs it takes the one with the smaller objective, by default ``(1 -
-delta)/(delta (1 - delta/2)^tau)``.
+delta)/(delta (1 - delta/2)^tau)``.  The runs can only keep whole entries of their small problem, so they apply the
+rule to these values of delta.  ``choice_for_model`` is free of that limit.
 
 An ``Entrant`` is one method on one problem.  Its ``complete`` adds the other hyper-parameters to a choice of the
 tuned settings.
@@ -50,7 +51,8 @@ from verify_rates.solvers.oracle import Compressor
 from verify_rates.theory._planning.closed_loop import Course, Rule
 from verify_rates.theory._timeline.transports import UPLOADS
 
-DELTAS_PER_OCTAVE = 16  # the rule chooses among these, down to the least delta of the usual tuning
+DELTAS_PER_OCTAVE = 16  # the runs choose among these, down to the least delta of the usual tuning
+FINE_DECADES = 9  # of delta, in the rule's choice for the timed model
 SHORT_DELAY = 32  # steps; with a long delay there is no prediction
 FINER_FACTOR = 1.5  # the finer grid has this multiple of each power of 2
 ROUNDING = 1e-9  # relative, of the bits that fit into a step
@@ -65,6 +67,12 @@ def convert_to(kind: type[Kind], entrant: Entrant) -> Kind:
 
 def _field_values(entrant: object) -> tuple:
     return tuple(getattr(entrant, member.name) for member in fields(Entrant))
+
+
+@cache
+def _fine_deltas() -> list[float]:
+    """Return the numbers with three digits up to 1, in rising order."""
+    return [digits / 10 ** (decade + 2) for decade in range(FINE_DECADES, 0, -1) for digits in range(100, 1000)] + [1.0]
 
 
 class StaticDeco(Entrant):
@@ -118,22 +126,25 @@ class StaticDeco(Entrant):
 
     @cached_property
     def rule(self) -> Callable[[int], Rule]:
-        """A function from the batches of a gradient to DeCo's rule for such steps."""
+        """A function from the batches of a gradient to DeCo's rule for such steps, among the deltas of the runs."""
+        return cache(partial(self._rule_among, self.deltas))
 
-        @cache
-        def rule(batches: int) -> Rule:
-            costs = self._plain_costs.time_line(self.mean_link, Choice({DELTA: 1.0, DELAY: 0, BATCHES: batches})).costs
-            seconds = max(costs.compute) + costs.encode  # until the slowest worker has computed and compressed
-            return Rule(
-                seconds,
-                self._largest_delta_within,
-                self.deltas[0],
-                self.control.objective,
-                POWERS_OF_TWO[-1],
-                self._largest_gathered,
-            )
+    def choice_for_model(self, batches: int) -> dict[str, float]:
+        """Return the rule's choice for the timed model.  Unlike that of the runs, it does not depend on the problem."""
+        tau, delta = self._rule_among(_fine_deltas(), batches).choice(self.mean_link.bandwidth, self.mean_link.latency)
+        return {DELTA: delta, DELAY: tau}
 
-        return rule
+    def _rule_among(self, deltas: Sequence[float], batches: int) -> Rule:
+        costs = self._plain_costs.time_line(self.mean_link, Choice({DELTA: 1.0, DELAY: 0, BATCHES: batches})).costs
+        seconds = max(costs.compute) + costs.encode  # until the slowest worker has computed and compressed
+        return Rule(
+            seconds,
+            partial(self._largest_delta_within, deltas),
+            deltas[0],
+            self.control.objective,
+            POWERS_OF_TWO[-1],
+            self._largest_gathered(deltas),
+        )
 
     @cached_property
     def bits(self) -> Callable[[float], float]:
@@ -148,12 +159,11 @@ class StaticDeco(Entrant):
 
         return bits
 
-    @cached_property
-    def _largest_gathered(self) -> float:
+    def _largest_gathered(self, deltas: Sequence[float]) -> float:
         """The largest delta that arrives after one latency.  The direct exchange all-reduces longer messages."""
         if self.plan.network.get("collective") in (None, UPLOADS) or self.task.problem.n <= 2:
             return 1.0
-        return self._largest_delta_within(self.bits(1.0) * (1 - 2 * ROUNDING))
+        return self._largest_delta_within(deltas, self.bits(1.0) * (1 - 2 * ROUNDING))
 
     @property
     def _plain_costs(self) -> TraceCosts:
@@ -162,19 +172,19 @@ class StaticDeco(Entrant):
 
     @cached_property
     def deltas(self) -> list[float]:
-        """The values of delta among which the rule chooses, in rising order.  The last is 1."""
+        """The values of delta that the problem's entries allow the runs, in rising order.  The last is 1."""
         assert self.messages is not None
         count = DELTAS_PER_OCTAVE * (len(POWERS_OF_TWO) - 1)
         wanted = [2 ** (-index / DELTAS_PER_OCTAVE) for index in range(count + 1)]
         return self.messages.nearest_deltas(self.task.problem.d, wanted)[::-1]
 
-    def _largest_delta_within(self, bits: float) -> float:
-        """Return the largest delta whose message fits into these bits; 0 if none does."""
+    def _largest_delta_within(self, deltas: Sequence[float], bits: float) -> float:
+        """Return the largest of the deltas whose message fits into these bits; 0 if none does."""
         room = bits * (1 + ROUNDING)
         if self.bits(1.0) <= room:  # a whole vector has no indices, so it may fit where a large delta does not
             return 1.0
-        fitting = bisect.bisect_right(self.deltas, room, hi=len(self.deltas) - 1, key=self.bits)
-        return self.deltas[fitting - 1] if fitting else 0.0
+        fitting = bisect.bisect_right(deltas, room, hi=len(deltas) - 1, key=self.bits)
+        return deltas[fitting - 1] if fitting else 0.0
 
 
 class AdaptiveDeco(StaticDeco):

@@ -1,0 +1,146 @@
+"""Sweeps of every form of ``over`` go through every output, also after an interrupt.
+
+The runs have a few steps, and the tuned and proved costs are drawn at random, so that nothing is tuned or proved.
+"""
+
+import csv
+import json
+import math
+import random
+import re
+from dataclasses import replace
+
+import pytest
+from matplotlib.colors import to_hex
+
+import verify_rates as vr
+from verify_rates._experiment.costs import Cost
+from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.sweep import caption, latex, rows, text
+from verify_rates._guarantees.sweep.names import name_rivals
+from verify_rates._guarantees.sweep.record import Tuned
+from verify_rates._guarantees.sweep.recording import records_of
+from verify_rates._plots.guarantees import errors
+
+pytestmark = pytest.mark.slow
+PLAIN = vr.Experiment("gd(lr=0.1)", "quadratic(n=2, d=8)", steps=4, engine="numpy")
+METHODS = ["gd", "local_sgd(H=2)", "delayed_sgd(tau=1)"]
+FORMS = {
+    "one setting": {"seed": [0]},
+    "methods": {"method": METHODS},
+    "one method with two compressors": {"method": ["gd", "ef21(compressor=topk:2)", "ef21(compressor=sign)"]},
+    "one method with two ratios": {"method": ["ef_sgd(delta=0.25)", "ef_sgd(delta=1)"]},
+    "one method with two graphs": {"method": [("gossip_sgd", {"topology": name}) for name in ("ring", "complete")]},
+    "methods that read alike": {"method": ["gd", "sgd", ("gd", {"seeds": 2})]},
+    "named methods": {"method": {"+ momentum": "heavy_ball(beta=0.5)", "5 % of $1_a$": "gd"}},
+    "compressors": {"method": ["ef_sgd"], "compressor": ["topk:1", "randk:2", "sign"]},
+    "a grid of values": {"method": ["dd_ef_sgd"], "tau": [0, 1], "delta": [0.25, 1]},
+    "schedules": {"lr": ["1/(9 + t)", 0.2, lambda t: 0.1]},
+    "methods and tasks": {"method": METHODS[:2], "d": [4, 6]},
+    "tasks and rates": {"problem": ["quadratic(d=4)", "quadratic(d=4, mu=0.5)"], "lr": [0.1, 0.2]},
+    "workers and targets": {"workers": [2, 3], "target": [0.5, 0.01]},
+    "latencies": {"latency": ["1ms", "1s"]},
+    "methods and latencies": {"method": METHODS, "latency": ["1ms", "1s"]},
+    "two quantities of a network": {"method": METHODS[:2], "latency": [1, 2], "bandwidth": ["1Mbit/s", "1Gbit/s"]},
+    "named networks and tasks": {
+        "network": {"LAN": {"latency": 0}, "WAN & more": {"latency": 1}},
+        "d": [4, 6],
+        "method": METHODS[:2],
+    },
+}
+
+
+def random_cost(generator, has_network):
+    """Runs may arrive, diverge or be cut."""
+    steps = generator.choice([10, 11, 40, 1000, math.inf, math.nan])
+    return Cost(steps, steps / 2, 32 * steps, steps / 10 if has_network else None)
+
+
+def with_random_results(record, generator):
+    cost, proved = (random_cost(generator, record.network) for _ in range(2))
+    low, high = (Cost(*(value and value * share for value in cost)) for share in (0.9, 1.1))
+    values = record.checked.values if math.isfinite(cost.steps) else {}
+    chosen = [name for name in values if name == "gamma"]
+    tuned = Tuned(record.compared_measure, values, chosen, cost, low, high, (), low, 8, True, False, False)
+    return replace(
+        record, tuned=tuned, checked=replace(record.checked, costs=record.checked.costs | {"proved": proved})
+    )
+
+
+def interrupted(answers, generator):
+    """Processes finish their settings in any order."""
+    runs = list(dict.fromkeys(setting.name_of_runs for setting in answers._settings.values()))
+    finished = generator.sample(runs, max(1, len(runs) - 1))
+    kept = [name for name, setting in answers._settings.items() if setting.name_of_runs in finished]
+    parts = ({name: part[name] for name in kept} for part in (answers._answers, answers._shown, answers._settings))
+    return Guarantees(*parts, tuple(name for name in answers if name not in kept))
+
+
+def make_sweep(over, monkeypatch, *, seed=0, is_tuned=True, is_interrupted=False):
+    generator = random.Random(f"{list(over)} {seed}")
+    answers = vr.guarantee(PLAIN, over=over, prove=False, tune=False, jobs=1)
+    answers = interrupted(answers, generator) if is_interrupted else answers
+    records = [with_random_results(one, generator) if is_tuned else one for one in records_of(answers)]
+    for module in (caption, errors, latex, rows, text):
+        monkeypatch.setattr(module, "records_of", lambda _: records)
+    monkeypatch.setattr(errors, "make_runs", lambda answer, *_: answer.history)
+    return answers, records
+
+
+def looks_in(figure):
+    legend = figure.legends[0] if figure.legends else figure.axes[0].get_legend()
+    entries = zip(legend.get_texts(), legend.legend_handles, strict=True)
+    return {name.get_text().replace(r"\$", "$"): to_hex(mark.get_color()) for name, mark in entries}
+
+
+@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("form", FORMS)
+def test_every_sweep_can_be_written(form, seed, monkeypatch, tmp_path):
+    answers, records = make_sweep(FORMS[form], monkeypatch, seed=seed, is_tuned=seed > 0, is_interrupted=seed > 1)
+    captions = [answers.caption(of=of) for of in ("plot_errors", "latex", "setup")]
+    captions += [answers.caption(x, of="plot") for x in ("steps", *FORMS[form])]
+    table = answers.latex()
+    for output in (str(answers), answers.details(), answers._repr_html_(), table, *captions):
+        assert not re.search(r"\b(nan|inf|None)\b|at 0x", output), output
+    assert all(one.latex().count("{") == one.latex().count("}") for one in captions)
+    assert len(set(name_rivals(records).values())) == len({record.setting.name_of_rival for record in records})
+    assert table.markdown.count("\n| ") >= len(name_rivals(records)) + 1
+
+    in_file = csv.DictReader(answers.to_csv(tmp_path / "rows.csv").read_text().splitlines())
+    in_json = json.loads(answers.to_json())["rows"]
+    assert [row["setting"] for row in in_file] == [row["setting"] for row in in_json] == list(answers.to_frame().index)
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+@pytest.mark.parametrize("form", FORMS)
+def test_every_sweep_can_be_drawn(form, is_interrupted, monkeypatch):
+    """An interrupted sweep has no tuned runs."""
+    answers, records = make_sweep(FORMS[form], monkeypatch, is_tuned=not is_interrupted, is_interrupted=is_interrupted)
+    figure = answers.plot_errors(x="seconds" if records[0].network else "steps", caption=False)
+    looks = looks_in(figure)
+    assert list(looks) == list(name_rivals(records).values()) and len(set(looks.values())) == len(looks)
+    curves = [line for axes in figure.axes for line in axes.lines if not line.get_label().startswith("_")]
+    assert len(curves) == len(answers)
+    assert all(to_hex(line.get_color()) == looks[line.get_label().replace(r"\$", "$")] for line in curves)
+
+    for x in ("steps", *FORMS[form]):
+        entries = looks_in(answers.plot(x=x, caption=False))
+        curves_are_rivals = {name for name, _ in records[0].setting.place} == {x} - {"steps"}
+        if curves_are_rivals and len(looks) > 1:
+            assert list(entries.values())[: len(looks)] == list(looks.values())
+            assert all(entry.startswith(name) for entry, name in zip(entries, looks, strict=False))
+
+
+def test_a_method_has_shades_of_its_colour_on_several_networks(monkeypatch):
+    answers, _ = make_sweep(FORMS["two quantities of a network"], monkeypatch)
+    of_errors, of_times = looks_in(answers.plot_errors(caption=False)), looks_in(answers.plot(x="latency"))
+    assert {name: of_times[f"{name}, bandwidth 1 Mbit/s"] for name in of_errors} == of_errors
+    assert len(set(list(of_times.values())[:4])) == 4
+
+
+@pytest.mark.parametrize("x", ["latency", "steps"])
+@pytest.mark.parametrize("key", ["local_sgd(H=2)", "Local SGD"])
+def test_labels_and_colours_take_the_typed_name_too(x, key, monkeypatch):
+    answers, _ = make_sweep({"method": METHODS, "latency": [1]}, monkeypatch)
+    looks = looks_in(answers.plot(x=x, labels={key: "ours"}, colors={key: "red"}, caption=False))
+    assert [colour for name, colour in looks.items() if name.startswith("ours")] == ["#ff0000"]

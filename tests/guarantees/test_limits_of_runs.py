@@ -1,0 +1,82 @@
+"""The length of our runs, our defaults and an idle option are not reported as facts about a method."""
+
+import math
+import warnings
+
+import pytest
+from click.testing import CliRunner
+
+import verify_rates as vr
+from verify_rates._support.ignored_warning import IgnoredWarning
+from verify_rates.cli import main
+
+pytestmark = pytest.mark.slow
+PLAIN = vr.Experiment("gd", "quadratic(n=2, d=4)", steps=20, target=0.001, engine="numpy")
+UNITS = ("steps", "rounds", "bits", "seconds")
+
+
+def words(text):
+    return " ".join(str(text).split())
+
+
+@pytest.fixture(scope="module")
+def sweep():
+    """With L = 1, the first rate is too small for 20 steps, and the second doubles the distance in each."""
+    return vr.guarantee(PLAIN.replace(network={"latency": 1}), over={"lr": [0.01, 3]}, prove=False)
+
+
+def test_only_a_diverging_run_has_an_infinite_cost(sweep):
+    short, diverging = sweep.to_frame().to_dict("records")
+    assert all(math.isnan(short[f"simulated_{unit}"]) and math.isinf(diverging[f"simulated_{unit}"]) for unit in UNITS)
+    assert (short["caveats"], diverging["caveats"]) == ("", "Warning: the run diverges")
+
+
+def test_time_to_and_its_keys_in_the_json_keep_inf_for_a_short_run(sweep):
+    assert sweep["lr=0.01"].time_to()["simulated_steps"] == math.inf
+    assert sweep.to_dict()["runs"]["lr=0.01"]["guarantee"]["steps_to_target"]["simulated"] == "inf"
+
+
+def test_a_short_exact_expectation_has_an_unknown_cost():
+    e = vr.Experiment("gd", "ridge(samples=40, lam=0.1, batch=4, n=2)", steps=4, target=0.01, engine="numpy")
+    (row,) = vr.guarantee(e, over={"lr": [0.001]}, take="last").to_dict()["rows"]
+    assert row["expected_steps"] == row["simulated_steps"] == "nan"
+
+
+def test_every_output_says_that_a_run_diverges(sweep):
+    assert "lr=0.01 0.01 over 20 steps lr=3 3 diverges" in words(sweep)
+    assert "Warning for lr=3: the run diverges." in words(sweep) and "diverges" in sweep._repr_html_()
+    for of, x in (("latex", None), ("plot_errors", None), ("plot", "lr"), ("plot", "steps")):
+        assert "= 3, the run diverges." in sweep.caption(x, of=of, setup=False)
+    assert "initial function gap: the run diverges;" in words(sweep["lr=3"])
+    assert "diverge" not in words(sweep["lr=0.01"])
+    printed = CliRunner().invoke(main, ["simulate", "gd", "lr=3", "--steps", "20", "--target", "0.1"]).stdout
+    assert "the run diverges" in words(printed) and "over 20 steps" not in words(printed)
+
+
+def test_a_given_rate_that_diverges_says_so_among_tuned_runs():
+    answers = vr.guarantee(PLAIN, over={"lr": [3]}, prove=False, tune=True)
+    assert "no tuned time, since at the given learning rate, the run diverges." in words(answers)
+
+
+@pytest.mark.parametrize(("sampled", "is_named"), [(None, False), (1, True)])
+def test_a_default_is_unusual_only_if_its_number_differs(sampled, is_named):
+    e = PLAIN.replace(method="fedavg(H=2, alpha=1, lr=0.5)", sampled=sampled)
+    assert ("sampled/n is usual" in words(vr.guarantee(e, over={"seed": [0]}, prove=False))) == is_named
+
+
+def test_an_option_that_is_varied_without_effect_is_named():
+    e = vr.Experiment("gd(lr=0.1)", "logistic(samples=40, n=2)", steps=4, engine="numpy")
+    with pytest.warns(IgnoredWarning, match="alpha of logistic has no effect without shards=dirichlet"):
+        answers = vr.guarantee(e, over={"problem.alpha": [0.1, 100]}, prove=False)
+    for text in (answers, answers.caption(setup=False), answers.to_dict()["warnings"], answers.to_frame().to_csv()):
+        assert "option alpha is varied without effect" in words(text)
+    with pytest.raises(vr.UsageError, match="only with shards=dirichlet"):
+        vr.guarantee(e, over={"alpha": [0.1, 100]}, prove=False)
+
+
+def test_a_typed_option_is_named_only_where_it_is_idle():
+    with pytest.warns(IgnoredWarning, match="p of quadratic has no effect without noise=two_point"):
+        vr.Experiment("gd", "quadratic(sigma2=1, p=0.1)")
+    with warnings.catch_warnings(action="error"):
+        e = vr.Experiment("gd", "logistic(samples=40, n=2, shards=dirichlet, alpha=0.5)")
+        assert e.replace(alpha=2).replace(shards="iid").problem.alpha == 2
