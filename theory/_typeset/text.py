@@ -88,7 +88,7 @@ def _character_in_latex(character: str) -> str:
 
 def _with_accents(character: str) -> str:
     """Return a Latin letter with its accents; nothing if TeX cannot set them.  It has room for one on each side."""
-    letter, *marks = unicodedata.normalize("NFD", character)
+    letter, *marks = list(unicodedata.normalize("NFD", character))
     above, below = ([side[mark] for mark in marks if mark in side] for side in (_ACCENTS_ABOVE, _ACCENTS_BELOW))
     is_latin = letter.isascii() and letter.isalpha()
     if not is_latin or len(above) > 1 or len(below) > 1 or len(above + below) < len(marks):

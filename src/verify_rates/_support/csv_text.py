@@ -22,7 +22,7 @@ def as_csv(rows: Iterable[Mapping[str, object]]) -> str:
     """
     rows = list(rows)
     columns = list(dict.fromkeys(name for row in rows for name in row))
-    lines = [columns, *([row.get(name) for name in columns] for row in rows)]
+    lines: list[list[object]] = [[*columns], *([row.get(name) for name in columns] for row in rows)]
     # The folders go first, since a file's name may itself begin like a formula.
     lines = without_folders([[_as_cell(value) for value in line] for line in lines])
     table = io.StringIO()
