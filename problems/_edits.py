@@ -1,12 +1,13 @@
-"""Notice that a problem has changed after its first use, from which it has kept its constants and its minimiser.
+"""Notice that a problem has changed since it has computed its constants and its minimiser.
 
-Data that were changed in place, as by ``problem.A *= 2``, are refused.  Before the first use such a change is harmless,
+Data that were changed in place, as by ``problem.A *= 2``, are refused.  Before that such a change is harmless,
 and flipping some labels is a common one, so the arrays are not read-only.
 """
 
 from __future__ import annotations
 
 import zlib
+from functools import cached_property
 
 import numpy as np
 
@@ -31,6 +32,21 @@ def require_unedited(problem: Oracle) -> None:
     for part in getattr(single, "problems", [single]):
         if type(part).__module__.startswith("verify_rates.problems.families."):
             _require_same_data(part)
+
+
+def as_edited(problem: Oracle) -> Oracle:
+    """Return the problem for a new call.  If only plain runs have used it before an edit, that is a fresh copy.
+
+    The problem itself keeps its old checksums, so that earlier results still refuse further runs.
+    """
+    kind, attributes = type(problem), getattr(problem, "__dict__", {})
+    first = attributes.get("_checksums", {})
+    if "constants" in attributes or all(_checksum(attributes[name]) == first[name] for name in first):
+        return problem
+    derived = {name for name in attributes if isinstance(getattr(kind, name, None), cached_property)} - {"start"}
+    fresh = object.__new__(kind)
+    vars(fresh).update({name: value for name, value in attributes.items() if name not in {*derived, "_checksums"}})
+    return fresh
 
 
 def first_checksums(problem: object) -> dict[str, object]:

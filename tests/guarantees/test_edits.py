@@ -275,3 +275,17 @@ def test_data_may_change_only_before_their_first_use(kind, name):
     for work in (lambda: vr.guarantee(runs), lambda: vr.simulate("gd(lr=0.1)", problem, steps=2)):
         with pytest.raises(vr.UsageError, match=f"the problem's {name} was changed"):
             work()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", [np.array, sparse.csr_array])
+def test_data_may_change_between_runs_that_need_no_constants(kind):
+    def run(problem):
+        return vr.simulate("gd(lr=0.1)", problem, steps=2, measures=["grad_norm"])
+
+    problem, doubled = (vr.get_problem("ridge", data=(kind(k * np.eye(4)), np.ones(4)), n=2, lam=0.1) for k in (1, 2))
+    before = run(problem)
+    problem.A *= 2
+    assert np.array_equal(run(problem).values["grad_norm"], run(doubled).values["grad_norm"])
+    with pytest.raises(vr.UsageError, match="the problem's A was changed"):
+        vr.guarantee(before)

@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 with later():
     from verify_rates._arguments.ignored_arguments import warn_of_constants, warn_of_parts_of_a_run
     from verify_rates.problems import get_problem
+    from verify_rates.problems._edits import as_edited
     from verify_rates.solvers._models import compressors_on
     from verify_rates.solvers._tensors import shapes_of
     from verify_rates.solvers.compressors import get_compressor
@@ -528,6 +529,8 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
         given["problem"] = "logistic" if "data" in options else "quadratic"
     if isinstance(given["problem"], (str, Mapping)) or options:
         given["problem"] = get_problem(given.get("problem"), **options)
+    else:
+        given["problem"] = as_edited(given["problem"])
     if letters:  # in an experiment on this problem, L and mu go on meaning those of the class
         vars(given["problem"])["_letters_of_class"] = letters
     if "delta" in given:

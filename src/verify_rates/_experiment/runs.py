@@ -22,6 +22,7 @@ from verify_rates.solvers.method import at
 
 with later():
     from verify_rates._pricing.run_seconds import RunClock, with_defaults
+    from verify_rates.problems._edits import require_unedited
 
 TRIAL_RATE = 1e-9  # the learning rate of a single step that only shows the settings and the initial error
 PROBED_STEPS = 1000  # of a schedule, if the experiment has no number of steps
@@ -33,6 +34,7 @@ def run(experiment: Experiment, **options: object) -> History:
     """Make the runs.  ``options`` are arguments of ``simulate`` that change no state, as ``jobs`` or ``every``."""
     if experiment.steps is None:
         raise UsageError("this experiment has no number of steps; give steps, or let vr.guarantee choose them.")
+    require_unedited(experiment._problem_as_run)  # an earlier result may be repeating its runs
     asked = {name: as_run(getattr(experiment, name)) for name in OF_THE_ENGINE} | {"measures": experiment.measure}
     history = _simulate(
         experiment.method,
