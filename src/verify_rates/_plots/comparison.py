@@ -44,7 +44,7 @@ from verify_rates.theory._notation.units import (
     size_bytes,
     with_prefix,
 )
-from verify_rates.theory._timeline.communication_rounds import RoundCount, count_rounds
+from verify_rates.theory._time_complexity.communication_rounds import RoundCount, count_rounds
 
 # function gaps below this share of the first one are left out: rounding (1e-14 of f) would be 1e-4 of them and more
 SHOWN = 1e-10

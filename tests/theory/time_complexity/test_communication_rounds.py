@@ -13,7 +13,7 @@ from verify_rates._plots import comparison
 from verify_rates.solvers._start_and_rounds import sample_hypers
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.words import part
-from verify_rates.theory._timeline.communication_rounds import count_rounds
+from verify_rates.theory._time_complexity.communication_rounds import count_rounds
 from verify_rates.theory._timeline.warm_up import messages_by_step
 
 STEPS = 48  # a multiple of every period below
