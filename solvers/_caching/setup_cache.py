@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
+from verify_rates._support.calls import until_next_call
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._caching.behaviour import numbers_of_built_in
 from verify_rates.solvers._caching.code_digests import package_digest, stamp_of_step, versions
@@ -76,7 +77,7 @@ def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
     has_own_code = is_own(single) or hasattr(single, "terms") or getattr(single, "runs_on_arrays", False)
     if has_own_code or any(map(callable, vars(single).values())):
         raise _NoKey
-    if (content := fingerprint_of(problem)) is None:
+    if (content := _digest_of(problem)) is None:
         raise _NoKey
     yield content
     # These notice a change in place of an array that the problem has made from its options.
@@ -84,6 +85,12 @@ def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
     with np.errstate(all="ignore"):
         gradients = problem.grads(generator.standard_normal(problem.d), generator.spawn(problem.n))
     yield from _texts_of([problem.constants, gradients])
+
+
+@until_next_call
+def _digest_of(problem: Oracle) -> str | None:
+    """It reads all data, and a guarantee asks for it before each run and each proof."""
+    return fingerprint_of(problem)
 
 
 def _texts_of(value: object) -> Iterator[str]:

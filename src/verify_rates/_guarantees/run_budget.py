@@ -1,14 +1,41 @@
-"""The limit on runs that nobody has asked for.  It counts work and reads no clock, so that an answer repeats."""
+"""The limits on runs that nobody has asked for.  They count work and read no clock, so that an answer repeats.
+
+``affordable_steps`` limits all of them by the samples that they read.  It is generous, since a test of a user's claim
+or of a suspected excess should not end early.  Runs under a bound of our own must also fit ``within_budget``, which
+takes the engine's estimate of their whole work, with their messages and their records.
+"""
 
 from __future__ import annotations
 
-from verify_rates._experiment.runs import setup_of
-from verify_rates.problems.base import Family
-from verify_rates.solvers._engine.history import History
+import math
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import NamedTuple, cast
 
-MAX_WORK = 6e10  # entries of dense samples that the runs read: about ten seconds
+import numpy as np
+
+from verify_rates._experiment.runs import setup_of
+from verify_rates._guarantees.bounded_errors import COARSE_RECORDS, is_mean, record_spacing
+from verify_rates.problems.base import Family
+from verify_rates.solvers._engine.engine_choice import expected_seconds
+from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.preparation import MAX_RECORDS, Delays, make_plan
+from verify_rates.solvers.measures import function_gap
+from verify_rates.theory._lyapunov.rate_result import Rate
+
+MAX_WORK = 6e10  # entries of dense samples that the runs read
 SPARSE_ENTRY = 8  # the cost of a stored entry of sparse data, in that unit
 COMPILED_STEP, INTERPRETED_STEP = 5e4, 1e6  # the overhead of a step
+BUDGET_SECONDS = 10.0  # estimated, without compiling
+SHORTER = 0.85  # the ratio of two lengths that are tried
+NEARLY_CHEAPEST = 1.25  # where no size fits, a smaller saving than this is not worth any steps or seeds
+
+
+class Size(NamedTuple):
+    """How long the runs are, and how many."""
+
+    steps: int
+    seeds: int
 
 
 def affordable_steps(like: History, *, every_step: bool) -> int:
@@ -23,6 +50,75 @@ def affordable_steps(like: History, *, every_step: bool) -> int:
     samples = getattr(data, "A", None)
     if samples is not None and hasattr(samples, "nnz") and samples.shape[1] == problem.d:
         work = min(work, SPARSE_ENTRY * (rows * samples.nnz / all_rows + problem.n * problem.d))
+    return int(MAX_WORK / (work + (COMPILED_STEP if _is_compiled(like) else INTERPRETED_STEP)))
+
+
+def _is_compiled(like: History) -> bool:
+    """Whether long runs like these can take compiled code."""
+    setup = setup_of(like)
     may_compile = setup.options["engine"] in ("auto", "numba") and like.settings["dtype"] == "float64"
-    is_compiled = may_compile and isinstance(problem, Family) and "not_compiled" not in like.settings
-    return int(MAX_WORK / (work + (COMPILED_STEP if is_compiled else INTERPRETED_STEP)))
+    return may_compile and isinstance(setup.problem, Family) and "not_compiled" not in like.settings
+
+
+class RunCost:
+    """The estimated seconds of runs like these, and of their repetitions with the records that the rates need.
+
+    Each measure takes a pass of its own.  One that is only ``shown`` has a record after ``every`` so many steps.
+    """
+
+    def __init__(self, like: History, rates: Sequence[Rate], shown: str = "", every: int | None = None) -> None:
+        setup = setup_of(like)
+        self._rates, self._shown, self._every = rates, shown, every
+        self._engine = setup.options["engine"] if _is_compiled(like) else "numpy"
+        self._is_double = like.settings["dtype"] == "float64"
+        self._plan = make_plan(
+            setup.method,
+            setup.problem,
+            setup.hyper,
+            steps=1,
+            compressor=setup.compressor,
+            topology=setup.topology,
+            measures=sorted({rate.statement["measure"] for rate in rates} | ({shown} & setup.standard)),
+            sampled=cast("int | None", setup.options.get("sampled")),
+            delays=cast(Delays, setup.options.get("delays")),
+        )
+
+    def seconds(self, size: Size) -> float:
+        records: dict[str, int] = {}
+        if self._shown:
+            records[self._shown] = size.steps // (self._every or math.ceil(size.steps / MAX_RECORDS))
+        for rate in self._rates:
+            measure = rate.statement["measure"]
+            records[measure] = max(records.get(measure, 0), _records_for(rate, size))
+        return sum(self._seconds_of_pass(size, measure, count) for measure, count in records.items())
+
+    def _seconds_of_pass(self, size: Size, measure: str, records: int) -> float:
+        measures = {measure: self._plan.measures.get(measure, function_gap)}  # a user's own is taken to cost as much
+        places = np.linspace(0, size.steps, records + 1, dtype=np.int64)
+        plan = replace(self._plan, steps=size.steps, records=places, measures=measures)
+        return expected_seconds(self._engine, plan, size.seeds, is_double=self._is_double)
+
+
+def _records_for(rate: Rate, size: Size) -> int:
+    """Count the records of one seed, with those of the first rounds, which are run again if they lie between two."""
+    period = rate.steps_per_round
+    spacing = record_spacing(rate, *size) if is_mean(rate) else max(period, math.ceil(size.steps / MAX_RECORDS))
+    early = min(MAX_RECORDS, COARSE_RECORDS * spacing // period) if spacing > period else 0
+    return size.steps // spacing + early
+
+
+def within_budget(cost: RunCost, most: Size, least: Size, period: int) -> Size:
+    """Drop seeds first, and then whole rounds, until the runs fit the budget.
+
+    All sizes are compared, since a smaller one may cost more: a short mean gets a record in every round.
+    """
+    if cost.seconds(most) <= BUDGET_SECONDS:
+        return most
+    lengths = [most.steps]
+    while lengths[-1] > least.steps:
+        lengths.append(max(least.steps, period * int(SHORTER * lengths[-1] / period)))
+    sizes = [Size(steps, seeds) for steps in lengths for seeds in range(most.seeds, least.seeds - 1, -1)]
+    seconds = {size: cost.seconds(size) for size in sizes}
+    cheapest = min(seconds.values())
+    allowed = BUDGET_SECONDS if cheapest <= BUDGET_SECONDS else NEARLY_CHEAPEST * cheapest
+    return next(size for size in sizes if seconds[size] <= allowed)

@@ -88,8 +88,10 @@ def decisive(findings: Iterable[Finding]) -> Finding:
 
 def name_runs(*settings: np.ndarray) -> str:
     """Say what is held against the bound.  Each setting has values (seeds, K), which are equal without draws."""
-    seeds = max((len(runs) for runs in settings if (runs != runs[:1]).any()), default=1)
-    return f"the mean of {seeds} runs" if seeds > 1 else "the run"
+    seeds = {len(runs) for runs in settings if (runs != runs[:1]).any()}
+    if len(seeds) > 1:
+        return f"the mean of {min(seeds)} to {max(seeds)} runs"
+    return f"the mean of {max(seeds)} runs" if seeds else "the run"
 
 
 @dataclass(frozen=True)
