@@ -43,7 +43,7 @@ def stacked_gradients(
         with suppress(Exception):  # the loop knows what to make of a failure
             out[group] = _one_pass(model, clients[group], points[group], rows[group])
     # A batch whose targets are all ignored has no finite loss, but the loop gives it the gradient 0.
-    for i in np.flatnonzero(~np.isfinite(out).all(axis=1)):
+    for i in np.flatnonzero(~np.isfinite(out).all(axis=1)).tolist():
         model.load(points[i])
         out[i] = 0.0
         model.add_gradient(model.loss_of(clients[i], rows[i], int(SEEDS * uniform[i, -1])), 1.0, out[i])
