@@ -44,7 +44,9 @@ class World(Generic[V, C, N]):
         if not why:
             is_of_measures = word in (measuring.__name__ for measuring in MEASURE_WORDS)
             why = f"it has no meaning there; {'use it in a measure, not in a step' if is_of_measures else RUNS_IT}"
-        raise error(f"{self.reading} of '{word}': {why}")
+        refusal = error(f"{self.reading} of '{word}': {why}")
+        refusal._operation, refusal._cause = word, why
+        raise refusal
 
     def grad(self, x: V) -> V:
         self.refuse("grad")

@@ -13,7 +13,12 @@ from verify_rates.solvers.words import (
     spread,
 )
 
-NO_RATE = {"ab_training": "no inequality describes steps on the factors of a matrix, or the cut of its rank"}
+NO_RATE = {
+    "ab_training": (
+        "the proofs cover neither steps on the factors of a matrix nor the cut of its rank, and a positive cutoff can "
+        "drop a part of the minimiser"
+    ),
+}
 
 
 class State(NamedTuple):

@@ -3,12 +3,8 @@ from typing import Annotated, NamedTuple
 from verify_rates.solvers.method import DEGREE, method
 from verify_rates.solvers.words import PerWorker, PerWorkerQueue, delay, gossip, grad
 
-NO_RATE = {
-    "aet_sgd": (
-        "nodes add their neighbours' updates and never average, so nothing keeps their models together; "
-        "aet_sgd.rate has a bound for the complete graph"
-    )
-}
+NO_RATE = {"aet_sgd": "nodes add their neighbours' updates and never average, so nothing pulls their models together"}
+OTHER_BOUNDS = {"aet_sgd": "aet_sgd.rate has a bound for the complete graph"}
 
 
 class State(NamedTuple):

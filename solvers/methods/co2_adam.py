@@ -16,6 +16,7 @@ from verify_rates.solvers.words import (
 )
 
 NO_RATE = {"co2_adam": "each worker divides by its own root, so the mean of their steps need not descend"}
+NEAREST_VARIANT = {"co2_adam": "co2"}
 
 
 class State(NamedTuple):

@@ -20,10 +20,14 @@ from verify_rates.solvers.words import (
 
 NO_RATE = {
     "decoupled_diloco": (
-        "RDA can leave an error, and a class of functions knows no fragments; the claims decoupled_diloco.rate and "
-        "decoupled_diloco.fragments bound each of the two alone"
+        "the proofs do not cover its merging by RDA, which averages lengths and directions separately and can leave "
+        "an error with skewed noise, nor a model in several fragments"
     ),
 }
+OTHER_BOUNDS = {
+    "decoupled_diloco": ("the claims decoupled_diloco.rate and decoupled_diloco.fragments bound each of the two alone"),
+}
+NEAREST_VARIANT = {"decoupled_diloco": "diloco(adam=0)"}
 
 
 class Hyper(NamedTuple):

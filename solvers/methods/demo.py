@@ -16,13 +16,11 @@ from verify_rates.solvers.words import (
 )
 
 NO_RATE = {
-    "demo_sign": (
-        "a contractive compressor need not keep the directions that the sign then sees; an absolute one gives the "
-        "bound demo.rate"
-    ),
-    "demo_muon": "no inequality says that the compressor keeps the directions that the orthogonalisation then sees",
-    "demo_v1": "it needs inequalities for the cosine basis and for a mean over the workers that sent an entry",
+    "demo_sign": "a contractive compressor need not keep the directions that the sign then sees",
+    "demo_muon": "a contractive compressor need not keep the directions that the orthogonalisation then sees",
+    "demo_v1": "the proofs cover neither its cosine basis nor a mean over the workers that sent an entry",
 }
+OTHER_BOUNDS = {"demo_sign": "an absolute one gives the bound demo.rate"}
 SUBTRACTED = Tunable("subtracted share", 0.01, 1)
 
 

@@ -5,10 +5,11 @@ from verify_rates.solvers.words import PerWorker, Shared, compress, grad, mean, 
 
 NO_RATE = {
     "dgc": (
-        "it drops what a compressor changes in the entries that it sends; dgc_residual, which is the same method "
-        "for top-k, has a rate"
+        "it drops whatever a compressor changes in the entries that it sends, and with beta > 0, clearing their "
+        "momentum can leave an error"
     ),
 }
+OTHER_BOUNDS = {"dgc": "dgc_residual, which is the same method for top-k, has a rate"}
 
 
 class State(NamedTuple):

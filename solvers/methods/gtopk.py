@@ -3,7 +3,13 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, compress, grad, outside, spread, tree_mean
 
-NO_RATE = {"gtopk": "its put-back forgets the entries that an inner merge drops, and no inequality bounds that loss"}
+NO_RATE = {
+    "gtopk": (
+        "the proofs do not cover its merging along a tree, where opposite entries of two workers' top-k messages can "
+        "cancel, be put back and block the others"
+    ),
+}
+NEAREST_VARIANT = {"gtopk": "ef_sgd"}
 
 
 class State(NamedTuple):

@@ -15,7 +15,13 @@ from verify_rates.solvers.words import (
     total,
 )
 
-NO_RATE = {"het": "no inequality describes the clocks of its entries; het.rate has a bound for bounded gradients"}
+NO_RATE = {
+    "het": (
+        "the proofs do not cover the counters that decide when an entry is fetched or pushed, and with push > 0 an "
+        "update can stay pending for ever"
+    ),
+}
+OTHER_BOUNDS = {"het": "het.rate has a bound for bounded gradients"}
 
 
 class State(NamedTuple):

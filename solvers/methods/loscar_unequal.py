@@ -4,7 +4,9 @@ from verify_rates.solvers.method import method
 from verify_rates.solvers.methods.loscar import State
 from verify_rates.solvers.words import masked, mean, outside, spread, uneven_grad
 
-NO_RATE = {"loscar_unequal": "a rate with a shared mask needs workers that are alike; loscar has a rate"}
+NO_RATE = {"loscar_unequal": "a rate with a shared mask needs workers that are alike"}
+OTHER_BOUNDS = {"loscar_unequal": "loscar has a rate"}
+NEAREST_VARIANT = {"loscar_unequal": "loscar"}
 
 
 class Hyper(NamedTuple):

@@ -6,12 +6,11 @@ from verify_rates.solvers.method import method
 from verify_rates.solvers.methods._roots import clipped_root
 from verify_rates.solvers.words import PerWorker, clip, divide, grad, mean, spread, times
 
-NO_RATE = {
-    "mt_dao": (
-        "with unequal workers, clipping or local roots can leave an error; there is a bound with G2, most = limit and "
-        "an eps near the limit, and mt_dao_sgdm has a rate"
-    ),
+NO_RATE = {"mt_dao": "with skewed noise or unequal workers, its clipping and its roots can leave an error"}
+OTHER_BOUNDS = {
+    "mt_dao": "there is a bound with G2, most = limit and an eps near the limit, and mt_dao_sgdm has a rate",
 }
+NEAREST_VARIANT = {"mt_dao": "mt_dao_sgdm"}
 
 
 class State(NamedTuple):

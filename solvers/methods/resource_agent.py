@@ -5,10 +5,10 @@ from verify_rates.solvers.words import PerWorker, compress, gossip, grad
 
 NO_RATE = {
     "resource_agent": (
-        "it minimises under a constant sum of the shares, and a rate measures against the common minimiser; "
-        "resource_allocation.rate bounds it through its dual"
+        "it minimises under a constant sum of the shares, and a rate measures against the common minimiser"
     ),
 }
+OTHER_BOUNDS = {"resource_agent": "resource_allocation.rate bounds it through its dual"}
 
 
 class State(NamedTuple):

@@ -5,10 +5,11 @@ from verify_rates.solvers.words import PerWorker, Shared, compress, grad, mean, 
 
 NO_RATE = {
     "salientgrads": (
-        "it stays on a fixed mask, so the whole gradient need not get small; salientgrads.rate bounds the "
-        "gradient on the mask"
+        "the proofs do not cover how it picks its mask, and the entries outside that mask are never trained"
     ),
 }
+OTHER_BOUNDS = {"salientgrads": "salientgrads.rate bounds the gradient on the mask"}
+NEEDS_START = {"salientgrads": "an entry that starts at 0 has no saliency"}
 
 
 class State(NamedTuple):

@@ -20,9 +20,18 @@ from verify_rates.solvers.words import (
 
 NO_RATE = {
     "signsgd_fd": (
-        "the weights of its votes can all turn negative; signsgd_fd.rate bounds a variant that prevents this"
+        "the proofs do not cover its weighted vote, and a vote on signs follows the median of the gradients, which "
+        "skewed noise can move away from their mean"
     ),
-    "signsgd_mv": "the compressor sign has no class; written with the operation sign, a majority vote has a rate",
+    "signsgd_mv": (
+        "a vote on signs follows the median of the gradients, which skewed noise can move away from their mean"
+    ),
+}
+OTHER_BOUNDS = {
+    "signsgd_fd": (
+        "the weights of its votes can all turn negative, and signsgd_fd.rate bounds a variant that prevents this"
+    ),
+    "signsgd_mv": ("the compressor sign has no class, but written with the operation sign, a majority vote has a rate"),
 }
 
 

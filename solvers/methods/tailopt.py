@@ -5,12 +5,8 @@ from verify_rates.solvers.method import method
 from verify_rates.solvers.methods._roots import clipped_root
 from verify_rates.solvers.words import PerWorker, Shared, divide, grad, mean, rescale, spread, times
 
-NO_RATE = {
-    "tailopt": (
-        "Adagrad's root grows without limit, and a fixed threshold can leave an error; there is a bound with G2, if "
-        "the parameter most clips the root and eps is near it"
-    ),
-}
+NO_RATE = {"tailopt": "Adagrad's root can grow without limit, and a fixed threshold can leave an error"}
+OTHER_BOUNDS = {"tailopt": "there is a bound with G2, if the parameter most clips the root and eps is near it"}
 
 
 class State(NamedTuple):

@@ -4,12 +4,8 @@ from verify_rates.solvers.method import method
 from verify_rates.solvers.methods._roots import clipped_root
 from verify_rates.solvers.words import PerWorker, Shared, compress, divide, grad, mean, spread, times
 
-NO_RATE = {
-    "zero_one_adam": (
-        "its root is not bounded; there is a bound if the parameter most clips it, eps is near that, and the "
-        "compressor loses little"
-    ),
-}
+NO_RATE = {"zero_one_adam": "nothing bounds its root, unless the parameter most clips it"}
+OTHER_BOUNDS = {"zero_one_adam": "there is a bound if eps is near that limit, and the compressor loses little"}
 
 
 class State(NamedTuple):

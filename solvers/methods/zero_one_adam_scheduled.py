@@ -3,12 +3,8 @@ from typing import NamedTuple
 from verify_rates.solvers.method import method
 from verify_rates.solvers.words import PerWorker, Shared, compress, divide, grad, mean, outside, spread, sqrt, times
 
-NO_RATE = {
-    "zero_one_adam_scheduled": (
-        "its root is not bounded, and its rounds change with time; zero_one_adam.rate bounds a variant that "
-        "synchronises at every step"
-    ),
-}
+NO_RATE = {"zero_one_adam_scheduled": "nothing bounds its root, and its rounds can change with time"}
+OTHER_BOUNDS = {"zero_one_adam_scheduled": "zero_one_adam.rate bounds a variant that synchronises at every step"}
 
 
 class State(NamedTuple):

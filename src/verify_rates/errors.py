@@ -27,6 +27,9 @@ class UnknownArgument(UsageError, TypeError):
 class Unsupported(_OneSentence):
     """A reading does not apply; the message is the sentence shown to the user."""
 
+    _operation = ""  # that of the step, if one is refused
+    _cause = ""  # why it is
+
 
 class Nonlinear(Unsupported):
     """An exact analysis met a word that is not linear."""

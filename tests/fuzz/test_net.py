@@ -14,6 +14,7 @@ from net_questions import ARGUMENTS, FEATURES, GRADIENTS, MEANS, PAIRS, STAGES, 
 from net_referee import Operations, attack
 
 import verify_rates as vr
+from verify_rates._guarantees.proofs.reasons import NEVER_COVERED
 from verify_rates.solvers._operators.builtin_operators import OPERATORS, BuiltIn
 from verify_rates.solvers._tracing.tracer import WORDS
 from verify_rates.solvers._word_traits import OF_WORDS
@@ -153,6 +154,10 @@ def read_by_a_rate(name):
 def test_an_operation_without_a_rate_is_refused(name):
     with pytest.raises(vr.Unsupported):
         read_by_a_rate(name)
+
+
+def test_an_answer_calls_only_these_operations_uncovered():
+    assert NEVER_COVERED.keys() <= set(NO_RATE)
 
 
 @pytest.mark.parametrize("name", sorted(IDENTITIES))

@@ -15,7 +15,8 @@ from verify_rates._guarantees.verdict import Verdict
 from verify_rates._pricing.messages import Messages, Sparsifier
 from verify_rates._support import views
 from verify_rates._support.screen import in_columns, paragraphs
-from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers.methods._remarks import Remark
 
 HINT = "; the problem's option"  # opens the part of a fact that is advice
 MODEL = "The prediction comes from a quadratic model at the minimiser, and is no bound."
@@ -66,12 +67,19 @@ def find_in_task(answer: Guarantee, delta: float | None = None) -> list[caveats.
     if (setup := answer.history.setup) is None:
         return []
     problem, typed = answer.experiment.problem, answer.experiment.compressor
-    found = caveats.find_in_data(problem)
+    found = [*caveats.find_in_data(problem), *_find_idle_start(answer.history, setup)]
     if type(typed) is str and isinstance(setup.compressor, Sparsifier):
         messages = Messages.of(typed, problem.d)
         for used in messages.nearest_deltas(problem.d, wanted=[]):
             found += caveats.find_rounded_ratio("the compressor", delta or messages.meant, used, problem.d)
     return found
+
+
+def _find_idle_start(history: History, setup: Setup) -> Iterator[caveats.Caveat]:
+    cause = Remark.NEEDS_START.of(setup.method)
+    if cause and not setup.x0.any() and not history.final["x"].any():
+        fact = f"the model has not moved from the start 0, and {cause}"
+        yield caveats.Caveat(caveats.Kind.IDLE_DEFAULT, fact, "; give a random x0", is_warning=True)
 
 
 def find_other_measure(answer: Guarantee, timed: str) -> list[caveats.Caveat]:

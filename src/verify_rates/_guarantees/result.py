@@ -18,6 +18,7 @@ from verify_rates._experiment.times import Times, first_error, share_of
 from verify_rates._guarantees.claim_bounds import ProvedClaim
 from verify_rates._guarantees.grid import Setting, short_name
 from verify_rates._guarantees.proofs.probe import Probe
+from verify_rates._guarantees.proofs.reasons import MissingBound
 from verify_rates._guarantees.tuned_bound import MEAN_MUST_GAIN, is_hopeless
 from verify_rates._guarantees.verdict import NO_BOUND, Finding, Verdict, name_runs
 from verify_rates._support import views
@@ -97,6 +98,7 @@ class Guarantee(Told):
     _memory: dict[object, object] = field(default_factory=dict, compare=False)  # of ``Timing``, for all networks
     _lacks_asked_records: bool = False
     _has_proofs: bool = True  # False if the user has left them out
+    _missing: MissingBound | None = None  # the facts of ``why``, if the search has found no bound at all
     _probe: Probe | None = None  # the stored ``rate`` and ``bound`` are then rough
     _refines: bool = False  # is set last, since ``replace`` reads every field
 

@@ -18,6 +18,7 @@ from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers._tracing.graph import Untraceable
 from verify_rates.solvers._tracing.latex import USUAL_NAMES, Names, Rule, update_rule
 from verify_rates.solvers.method import Method
+from verify_rates.solvers.methods._remarks import Remark
 from verify_rates.solvers.words import RUNS_IT
 from verify_rates.theory._notation.table import LETTERS
 from verify_rates.theory._quadratic.transfer import quadratic
@@ -115,7 +116,7 @@ def _readings(m: Method) -> str:
 
 def why_no_rate(m: Method) -> str:
     """What the method's file says is missing for a rate; empty if it says nothing."""
-    return getattr(sys.modules[m.step.__module__], "NO_RATE", {}).get(m.name, "")
+    return "; ".join(filter(None, [Remark.NO_RATE.of(m), Remark.OTHER_BOUNDS.of(m)]))
 
 
 def _reason(sentence: str) -> str:

@@ -13,6 +13,7 @@ from verify_rates._experiment.problem_changes import PREFIX, idle_options
 from verify_rates._experiment.runs import setup_of, usual_number
 from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.grid import Setting
+from verify_rates._guarantees.proofs.reasons import MissingBound
 from verify_rates._guarantees.report import (
     find_in_task,
     find_other_measure,
@@ -115,14 +116,18 @@ def _find_in_bound(answer: Guarantee, shown: Timing, tuned: Tuned | None) -> Ite
     sentences = []
     is_plain = answer.history.settings["dtype"] == "float64" and not (answer.claim or answer._finding.has_crossed)
     if answer.verdict is not Verdict.PASSED or not is_plain:
-        why = answer.why if answer.why.startswith("no bound") else f"no bound: {answer.why}"
-        sentences += [answer._finding.sentence if answer._leading.ok or answer.claim else why, *list_notes(answer)]
+        if answer._leading.ok or answer.claim:
+            sentences.append(answer._finding.sentence)
+        else:
+            missing = answer._missing or MissingBound(answer.why)
+            yield Caveat(Kind.BOUND, f"no bound: {missing.reason}", missing.advice)
+        sentences += list_notes(answer)
     elif math.isinf(shown.steps["proved"]):
         sentences += list_notes(answer)
     sentences += warn_of_one_seed(answer)
     if not (tuned and tuned.were_run):
         sentences += on_prediction(shown)
-    return (Caveat(Kind.BOUND, sentence.removesuffix(".")) for sentence in sentences)
+    yield from (Caveat(Kind.BOUND, sentence.removesuffix(".")) for sentence in sentences)
 
 
 def _find_in_values(answer: Guarantee, setting: Setting, tuned: Tuned | None) -> Iterator[Caveat]:
