@@ -40,6 +40,7 @@ class LinearModel(Protocol):
     _stays_sparse: bool
     _as_bits: bool
     _even: bool
+    _fits_bits: bool
 
     def _values_at(self, points: np.ndarray) -> np.ndarray: ...
 

@@ -190,7 +190,8 @@ def _with_linear_samples(
     if is_dense:
         return work._replace(dense=work.samples * problem.A.shape[1])
     stored = work.samples * problem.A.size / len(problem.y)
-    return work._replace(packed=stored) if problem._even else work._replace(sparse=stored)
+    is_packed = problem._even or problem._fits_bits  # on any processor, so that all choose the same engine
+    return work._replace(packed=stored) if is_packed else work._replace(sparse=stored)
 
 
 def record_work(plan: Plan, seeds: int, layout: Layout | None = None) -> Work:

@@ -11,6 +11,7 @@ from verify_rates._experiment.runs import first_step
 from verify_rates._guarantees import choices, early_end, run_budget, run_rate
 from verify_rates._guarantees.run_budget import RunCost, Size, within_budget
 from verify_rates._guarantees.verdict import name_runs
+from verify_rates.problems.families import glm
 from verify_rates.solvers._caching import setup_cache
 
 NOISY = "logistic(n=2, lam=0.02, batch=16)"
@@ -66,6 +67,19 @@ def test_messages_records_and_exact_gradients_count(in_full):
     assert seconds(every=1) > 2 * seconds()
     assert seconds(problem="logistic(n=2, lam=0.02)") > 2 * seconds()
     assert seconds("ef_sgd", compressor="topk:3") > seconds()
+
+
+@pytest.mark.slow
+def test_uneven_rows_count_as_cheap_if_they_are_stored_as_bits(in_full):
+    def seconds(columns):
+        X = np.zeros((2000, columns))
+        X[:, :100] = np.random.default_rng(0).random((2000, 100)) < 0.2
+        trial = first_step(vr.Experiment("gd", data=(X, X[:, 0]), measure="distance"))
+        return RunCost(trial, [in_full.rate]).seconds(Size(10_000, 1))
+
+    bit_rows = pytest.importorskip("verify_rates.solvers._kernels.bit_rows")
+    assert (glm._BIT_ROWS, glm._BIT_COLUMNS) == (bit_rows.ROWS, bit_rows.COLUMNS)
+    assert 2 * seconds(bit_rows.COLUMNS) < seconds(bit_rows.COLUMNS + 1)
 
 
 @pytest.mark.slow
