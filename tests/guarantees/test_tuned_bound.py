@@ -6,9 +6,11 @@ from types import SimpleNamespace
 import pytest
 
 import verify_rates as vr
+from verify_rates._experiment.runs import first_step, setup_of
 from verify_rates._guarantees import tuned_bound as search
+from verify_rates._guarantees.covered_run import leading_rate
 from verify_rates._guarantees.expectation import expected_errors
-from verify_rates._guarantees.proofs.other_values import safer_values
+from verify_rates._guarantees.proofs.other_values import least_gradient_share, lossless_momenta, safer_values
 from verify_rates._guarantees.tuned_bound import Remedy, tuned_bound
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._writers.rate_certificates import Refused, certificate_of, confirm_rate
@@ -166,3 +168,36 @@ def test_more_averaging_lowers_the_floor_of_ef21_with_momentum():
 def test_the_failure_gives_the_direction_of_other_values(kind, value, without_proof, with_floor):
     setup, tunables = SimpleNamespace(hyper={"beta": value}), {"beta": COMMON[kind]}
     assert [safer_values(setup, tunables, excess).get("beta") for excess in (None, 50)] == [without_proof, with_floor]
+
+
+@pytest.mark.parametrize(
+    ("kind", "ends"), [("momentum decay", {"beta": 0.999}), ("momentum", {"beta": 0}), ("memory rate", {})]
+)
+def test_a_momentum_goes_to_the_end_at_which_no_gradient_is_lost(kind, ends):
+    assert lossless_momenta(SimpleNamespace(hyper={"beta": 0.9}), {"beta": COMMON[kind]}) == ends
+
+
+@pytest.mark.parametrize(
+    ("kind", "beta", "compressor", "share"),
+    [
+        ("momentum decay", 0.999, "topk", 0.001),
+        ("momentum decay", 0.9, "topk", 1),
+        ("momentum decay", 1, "topk", 1),
+        ("momentum decay", 0.999, None, 1),
+        ("momentum", 0.999, "topk", 1),
+    ],
+)
+def test_only_a_long_compressed_memory_gets_larger_learning_rates(kind, beta, compressor, share):
+    method = SimpleNamespace(tuned={"beta": COMMON[kind]})
+    setup = SimpleNamespace(method=method, hyper={"beta": beta}, compressor=compressor)
+    assert least_gradient_share(setup) == pytest.approx(share)
+
+
+@pytest.mark.exhaustive(in_ci=["open"])
+@pytest.mark.parametrize("method", ["demo", "demo(beta=0.999)"], ids=["open", "given"])
+def test_demo_gets_a_bound_with_a_long_memory_and_a_large_learning_rate(method):
+    e = vr.Experiment(method, "logistic(data=digits, lam=0.01, batch=8)", compressor="topk:25%", workers=4)
+    setup = setup_of(first_step(e))
+    found = tuned_bound(setup, "function_gap", 0.03, open_names=setup.hyper.keys() - e.hyper.keys())
+    proved, steps = leading_rate(setup, found, 0.03)
+    assert proved.checked and proved.hyper["beta"] == 0.999 and proved.hyper["gamma"] == 20 and steps < 12_000
