@@ -247,6 +247,11 @@ class Operations:
         if absolute := self.printed.number(r"C\(\w\) - \w\|\|\^2 <= #(?:\n|$)"):
             return v + absolute**0.5 * direction
         delta = self.printed.number(r"C\(\w\) - .* <= \(1 - #\)")
+        if self.printed.says("every entry of C(v) is 0 or that of v"):
+            entry = np.round(self.genes[f"dropped entry {self.t % 2}"])
+            first, second = v**2 <= (1 - delta) * length(v) ** 2  # whether it may be dropped
+            drops_first = first & ((entry == 0) | ~second)
+            return v * ~np.stack([drops_first, second & ~drops_first])
         return v + (1 - delta if delta else UNLIMITED) ** 0.5 * length(v) * direction
 
     def masked(self, v):

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import net
 import pytest
-from net_questions import ARGUMENTS, FEATURES, GRADIENTS, MEANS, PAIRS, STAGES, Question, pairs_in
+from net_questions import ARGUMENTS, FEATURES, GRADIENTS, MEANS, PAIRS, STAGES, Question, Step, pairs_in
 from net_referee import Operations, attack
 
 import verify_rates as vr
@@ -19,6 +19,7 @@ from verify_rates.solvers._operators.builtin_operators import OPERATORS, BuiltIn
 from verify_rates.solvers._tracing.tracer import WORDS
 from verify_rates.solvers._word_traits import OF_WORDS
 from verify_rates.solvers.words import World
+from verify_rates.theory._lyapunov.rounds.unchanged_entries import CONDITION
 from verify_rates.theory._symbolic.scripts.nonlinear_writer import NonlinearWriter
 
 TESTS = Path(__file__).parents[1]
@@ -86,6 +87,25 @@ def test_the_referee_uses_the_printed_dissimilarity(monkeypatch):
     text = str(net.answer_to(question))
     assert not attack(question.step, text).is_beaten
     assert attack(question.step, text.replace("+ 0.01 ||grad f(x)", "+ 1 ||grad f(x)")).is_beaten
+
+
+CLEARING = """def step(s, w, h, t):
+    p = s.e + vr.grad(w, s.x)
+    m = vr.compress(w, p)
+    return State(x=s.x - h.gamma * vr.mean(w, m), e=vr.outside(w, m, p))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("sigma2", [0, 0.01])
+def test_the_referee_needs_the_printed_condition_on_the_sent_entries(sigma2):
+    """This step is DGC without momentum.  Only ``guarantee`` knows a compressor, and so prints that condition."""
+    problem = f"quadratic(d=2, n=4, mu=0.5, zeta2_star=1, sigma2={sigma2})"
+    e = vr.Experiment("dgc(gamma=0.03, beta=0)", problem, compressor="topk:1", steps=200, seeds=1, measure="distance")
+    step, text = Step(CLEARING, {"x": "Shared", "e": "PerWorker"}), str(vr.guarantee(e, covered_run=False).rate)
+    honest = attack(step, text)
+    assert not honest.is_beaten and honest.from_far > LEAST_REACH
+    assert attack(step, text.replace(CONDITION, "")).is_beaten
 
 
 # --- every operation has its row -------------------------------------------------------------------------------------

@@ -8,6 +8,7 @@ from fractions import Fraction
 
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.words import World
+from verify_rates.theory._lyapunov.rounds.unchanged_entries import SUFFIX, with_unchanged_entries
 
 NAME = re.compile(r"(.+)_with_randk_([1-9]\d{0,11})_of_([1-9]\d{0,11})")
 
@@ -38,8 +39,10 @@ def shrunk(method: Method, share: Fraction) -> Method:
 
 
 def method_named(name: str, given: str | Method | None) -> str | Method:
-    """Return the method that a certificate names.  A user who gives their own need not shrink it."""
+    """Return the method that a certificate names.  A user who gives their own need not rewrite it."""
     parts = NAME.fullmatch(name)
-    if parts is None or (given and get_method(given).name == name):
+    if not (parts or name.endswith(SUFFIX)) or (given and get_method(given).name == name):
         return given or name
+    if parts is None:
+        return with_unchanged_entries(get_method(given or name.removesuffix(SUFFIX)))
     return shrunk(get_method(given or parts[1]), Fraction(int(parts[2]), int(parts[3])))

@@ -53,7 +53,7 @@ def _facts(setup: Setup, of_run: ClassOfRun) -> list[object]:
     constants = setup.problem.constants
     return [
         replace(of_run, narrower=None),
-        of_run.narrower and of_run.narrower[0].name,  # it has the share of rand-k
+        of_run.narrower and of_run.narrower[0].name,  # it has the share of rand-k, or the lemma on top-k
         [setup.hyper, setup.x0, setup.method.read],
         [constants.L, constants.L_max, getattr(setup.problem, "batch", None)],
         [compressor.name for compressor in _compressors_of(setup)],

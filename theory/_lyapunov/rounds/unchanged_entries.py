@@ -1,0 +1,70 @@
+"""A method that clears the sent entries, written as error feedback.  Its name says so, also in a certificate.
+
+Lemma: ``outside(C(v), v) = v - C(v)`` if and only if every entry of C(v) is 0 or that of v.  Where C(v) is 0, both
+sides are v's entry.  Elsewhere the left side is 0, and the right one is 0 just if the entry was sent unchanged.
+So ties, and entries of v that are 0, do not matter.  Scaling, rounding, signs or another basis make it false.
+
+A theorem about the rewritten method holds for its whole class of compressors.  It is about the original method only
+under the lemma's condition, which a class does not state; the caller must know it of the compressor.
+For any other pair of vectors, a proof still takes ``outside`` for an arbitrary mask.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field, replace
+
+from verify_rates.solvers._tracing.graph import Graph, Hyper
+from verify_rates.solvers._tracing.time_dependence import clock_of
+from verify_rates.solvers.method import Method, at
+from verify_rates.solvers.words import World
+from verify_rates.theory._symbolic.vectors.algebra import Vec
+
+SUFFIX = "_with_unchanged_entries"
+CONDITION = "the two are equal if every entry of C(v) is 0 or that of v, as with top-k"
+
+
+@dataclass(frozen=True)
+class _Subtracting:
+    """A world that remembers the arguments and results of ``compress`` within one step."""
+
+    world: World
+    compressions: list[tuple[object, object]] = field(default_factory=list)
+
+    def __getattr__(self, word: str) -> object:
+        return getattr(self.world, word)
+
+    def compress(self, v: object) -> object:
+        message = self.world.compress(v)
+        self.compressions.append((v, message))
+        return message
+
+    def outside(self, m: Vec, v: Vec) -> object:
+        is_residual = any(_is_same(v, argument) and _is_same(m, message) for argument, message in self.compressions)
+        return v - m if is_residual else self.world.outside(m, v)
+
+
+def _is_same(one: object, other: object) -> bool:
+    """Exact coordinates also recognise a vector that was computed twice."""
+    return one is other or (isinstance(one, Vec) and isinstance(other, Vec) and one.key == other.key)
+
+
+def with_unchanged_entries(method: Method) -> Method:
+    name = method.name + SUFFIX
+    meaning = f"{name} is {method.name} with v - C(v) in place of outside(C(v), v); {CONDITION}"
+    return replace(
+        method,
+        name=name,
+        step=lambda s, w, h, t: method.step(s, _Subtracting(w), h, t),
+        read=f"{method.read} {meaning}".strip(),
+    )
+
+
+def clears_sent_entries(method: Method, hyper: Hyper) -> bool:
+    """Return whether the lemma is worth a try, since some step seems to call ``outside(compress(v), v)``."""
+    return any(map(_has_cleared_argument, clock_of(method.program, at(hyper, 0)).graphs.values()))
+
+
+def _has_cleared_argument(graph: Graph) -> bool:
+    nodes = graph.nodes
+    pairs = ((nodes[node.args[0]], nodes[node.args[1]]) for node in nodes if node.op == "outside")
+    return any(message.op == "compress" and nodes[message.args[0]] == v for message, v in pairs)
