@@ -23,10 +23,18 @@ def records(monkeypatch):
 
 
 def test_a_time_is_refined_between_two_records(records):
-    coarse, exact = vr.simulate(NOISY), vr.simulate(NOISY.replace(every=1))
+    e = NOISY.replace(problem="quadratic(n=2, d=2, mu=0.5)")
+    coarse, exact = vr.simulate(e), vr.simulate(e.replace(every=1))
     records.clear()
     assert 40 < coarse.time_to()["simulated_steps"] == exact.time_to()["simulated_steps"] < 200
     assert records == [12]  # the start, and the ends of ten rounds
+
+
+def test_a_noisy_time_needs_only_the_records_around_it(records):
+    coarse, exact = vr.simulate(NOISY), vr.simulate(NOISY.replace(every=1))
+    records.clear()
+    assert 40 < coarse.time_to()["simulated_steps"] == exact.time_to()["simulated_steps"] < 200
+    assert sum(records) < len(exact.steps) / 2
 
 
 def test_early_records_are_made_once(records):
