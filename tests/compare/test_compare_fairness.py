@@ -179,7 +179,7 @@ def test_tuning_without_a_prediction_passes_a_bad_neighbour():
     ("rival", "is_beaten", "ties"),
     [
         ((108, 107, 109), False, True),
-        ((120, 103, 140), False, True),
+        ((120, 103, 140), False, False),
         ((120, 115, 125), True, False),
         ((380, 100, 900), False, False),
         ((math.inf, math.nan, math.nan), True, False),

@@ -1,22 +1,17 @@
-"""Seeds are added where they may decide the first place."""
+"""Many seeds measure the times of a comparison."""
 
 import math
 
+import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare import tie_breaks
 from verify_rates._compare.answer.comparison import Comparison
 from verify_rates._compare.answer.result import Basis, Point, Study
 from verify_rates._compare.answer.winners import summarise
-from verify_rates._pricing.axes import make_axes
 from verify_rates._pricing.settings import Choice
-from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.task import Task
-from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import Run, Runner
-from verify_rates._tuning.runs.step_size_search import Ending, Tuned
-from verify_rates._tuning.runs.tuner import Tuner
+from verify_rates._tuning.runs.runner import Record, Run, Runner
 from verify_rates.problems import get_problem
 from verify_rates.solvers.method import get_method
 
@@ -28,38 +23,6 @@ def study(title, seconds, low, high):
     return Study(title, "a task", True, "", Basis.RUNS, "", [point], title=title)
 
 
-def measured_anew(monkeypatch, times, afterwards):
-    """The methods that get more seeds, in their order."""
-    asked = []
-
-    def measured(pieces, *_):
-        titles = [piece.studies[0].title for piece in pieces]
-        asked.extend(titles)
-        return [[study(title, *afterwards.get(title, times[title]))] for title in titles]
-
-    monkeypatch.setattr(tie_breaks, "_serve_requests", measured)
-    subjects = [Entrant(None, "a task", Plan(make_axes("1s", None, None)), None)] * len(times)
-    tie_breaks.add_seeds_where_open(subjects, [[study(title, *each)] for title, each in times.items()], 1, None)
-    return "".join(asked)
-
-
-@pytest.mark.parametrize(
-    ("times", "afterwards", "asked"),
-    [
-        ({"A": (10, 9, 11), "B": (30, 20, 60)}, {}, ""),
-        ({"A": (10, 9, 11), "B": (11, 9, 13)}, {}, ""),
-        ({"A": (10, 9, 11), "B": (30, 10, 60)}, {"B": (28, 22, 35)}, "B"),
-        ({"A": (10, 9, 11), "B": (30, 10, 60)}, {"B": (14, 10, 18)}, "BABA"),
-        ({"A": (10, 10, 10), "B": (30, 9, 60)}, {}, "BB"),
-        ({"A": (24, 9, 58)}, {}, "AA"),
-        ({"A": (24, 9, 58), "B": (24, 9, 58)}, {}, "ABAB"),
-        ({"A": (math.inf, math.nan, math.nan)}, {}, ""),
-    ],
-)
-def test_seeds_are_added_while_they_can_decide_and_at_most_twice(monkeypatch, times, afterwards, asked):
-    assert measured_anew(monkeypatch, times, afterwards) == asked
-
-
 def test_a_long_lead_with_a_wide_interval_is_undecided():
     studies = [study("Adam", 23.9, 6, 58), study("DiLoCo", 6.56, 5, 8)]
     text = " ".join(summarise([Comparison("latency", [1.0], "", studies)]).split())
@@ -69,29 +32,31 @@ def test_a_long_lead_with_a_wide_interval_is_undecided():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("schedule", ["constant", "linear"])
-def test_more_seeds_replace_the_time_and_its_trace_unless_the_user_has_fixed_them(schedule, monkeypatch):
-    monkeypatch.setattr("verify_rates._tuning.ranking.WIDE", 1)
+def test_many_seeds_measure_the_time_and_its_trace_unless_the_user_has_fixed_them(schedule, monkeypatch):
     question = QUESTION | {"accumulate": 1, "schedule": schedule, "target": 0.05}
     (fixed,) = vr.compare("gd", **question, seeds=8).studies
     result = vr.compare("gd", **question)
     (before,), (after,) = fixed.points, result.studies[0].points
-    assert (before.tuned_seeds, after.tuned_seeds) == (8, 32)
+    assert (before.tuned_seeds, after.tuned_seeds) == (8, 256)
     assert after.tuned_high / after.tuned_low < before.tuned_high / before.tuned_low
     assert result.studies[0].traces != fixed.traces
+    (trace,) = result.studies[0].traces
+    assert all(low <= error <= high for low, error, high in zip(trace.low, trace.error, trace.high, strict=True))
     monkeypatch.setattr(Runner, "record", None)
     assert vr.compare("gd", **question).to_json() == result.to_json()
 
 
 @pytest.mark.slow
-def test_a_time_that_more_seeds_do_not_reach_gets_a_warning(monkeypatch):
-    def anew(measured, choice, gamma, steps, length):
-        return Tuned(gamma, None, length, Ending.CUT)
+def test_a_time_that_many_seeds_do_not_reach_is_withdrawn(monkeypatch):
+    def without_progress(runner, task, run, record=Runner.new_record):
+        steps, values, drifts = record(runner, task, run._replace(seeds=min(run.seeds, 8)))
+        return Record(steps, values if run.seeds <= 16 else np.full_like(values, values[0, 0]), drifts)
 
-    monkeypatch.setattr("verify_rates._tuning.ranking.WIDE", 1)
-    monkeypatch.setattr(Tuner, "measure_again", anew)
-    (result,) = vr.compare("gd", **QUESTION, accumulate=1, target=0.05).studies
-    assert result.points[0].tuned_seeds == 8
-    assert "misses the accuracy with more seeds" in str(result.remarks)
+    monkeypatch.setattr(Runner, "new_record", without_progress)
+    (result,) = vr.compare(
+        "gd", **QUESTION | {"problem": "quadratic(d=3, mu=0.5, sigma2=1)"}, accumulate=1, target=0.2
+    ).studies
+    assert math.isnan(result.points[0].tuned) and "cut" in result.shortfall
 
 
 def test_the_seeds_of_a_model_run_only_once(monkeypatch):

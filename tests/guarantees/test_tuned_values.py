@@ -9,7 +9,7 @@ import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
 from verify_rates._experiment.runs import first_step, setup_of
 from verify_rates._plots.comparison import compared, data_methods
-from verify_rates._tuning.one_experiment import NARROW, tune_experiment
+from verify_rates._tuning.one_experiment import tune_experiment
 from verify_rates._tuning.runs import joint_search
 from verify_rates._tuning.runs.runner import Runner
 from verify_rates._tuning.tuned_runs import TuningQuestion
@@ -71,12 +71,6 @@ def test_a_miss_keeps_its_best_values_and_the_work_is_limited(monkeypatch):
     assert math.isnan(tuned.steps) and len(runs) < 12
     (errors,) = vr.simulate(e.replace(**tuned.hyper, **tuned.run)).values["distance"]
     assert errors[-1] < errors[0]
-
-
-def test_a_wide_interval_gets_more_seeds_without_any_rival():
-    e = experiment("gd(lr=0.2)", "quadratic(n=1, d=2, mu=0.5, sigma2=0.5)", target=0.1)
-    low, high = tune(e.replace(seeds=8)).interval
-    assert high > NARROW * low and tune(e).run["seeds"] > 8
 
 
 def test_a_given_start_is_tuned_if_the_minimiser_is_zero():

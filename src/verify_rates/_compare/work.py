@@ -90,7 +90,7 @@ def _run_jobs(entrants: Sequence[Entrant], jobs: int, scheduler: str | None) -> 
     if processes > 1 and not scheduler:
         ahead = [*compilation_jobs(entrants[0]), *ahead]
 
-    entrants = divide_cores(entrants, jobs, processes, scheduler)
+    entrants = _divide_cores(entrants, jobs, processes, scheduler)
     # The progress bar estimates the time that is left from these.
     logs = [Log(_estimate_work(entrant), _count_stages(entrant)) for entrant in entrants]
     studies: list[_Job] = [partial(_study, entrant, log) for entrant, log in zip(entrants, logs, strict=True)]
@@ -104,7 +104,7 @@ def _run_jobs(entrants: Sequence[Entrant], jobs: int, scheduler: str | None) -> 
         predictions: list[_Job] = [partial(_predict, entrant) for entrant in preview.waiting]
         queue: list[_Job] = [*compiled_first, *predictions, *ahead[len(compiled_first) :], *studies]
         with followed(logs) if len(queue) > 1 else nullcontext():
-            for position, result in run_in_processes(_run_job, queue, entrants, processes, scheduler):
+            for position, result in _run_in_processes(_run_job, queue, entrants, processes, scheduler):
                 if queue[position] in predictions:
                     preview.tell(predictions.index(queue[position]), result.studies)
                 elif queue[position] in studies:
@@ -113,7 +113,7 @@ def _run_jobs(entrants: Sequence[Entrant], jobs: int, scheduler: str | None) -> 
                     yield index, result
 
 
-def divide_cores(entrants: Sequence[Entrant], jobs: int, processes: int, scheduler: str | None) -> list[Entrant]:
+def _divide_cores(entrants: Sequence[Entrant], jobs: int, processes: int, scheduler: str | None) -> list[Entrant]:
     """Give each entrant its part of the cores, for the seeds of its runs."""
 
     def cores(entrant: Entrant) -> int:
@@ -123,7 +123,7 @@ def divide_cores(entrants: Sequence[Entrant], jobs: int, processes: int, schedul
     return [replace(entrant, plan=replace(entrant.plan, cores=cores(entrant))) for entrant in entrants]
 
 
-def run_in_processes(
+def _run_in_processes(
     work: Callable[[Item], Answer],
     items: Sequence[Item],
     entrants: Sequence[Entrant],

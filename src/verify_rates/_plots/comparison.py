@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import math
-from collections import namedtuple
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, partial
-from typing import NamedTuple, NotRequired, TypedDict, cast, get_type_hints
+from typing import NamedTuple, NotRequired, TypedDict, cast
 
 import numpy as np
 
@@ -270,32 +269,7 @@ def _label(name: str, texts: Mapping[str, str]) -> str:
 def _checked(entry: Entry) -> entries.Entry:
     method = get_method(entry["method"])
     given: dict[str, entries.Given] = {**entry.get("hyper", {}), **entry.get("choices", {})}
-    if names := _clashing(method):
-        method = _renamed(method, names)
-        given = {names.get(name, name): value for name, value in given.items()}
-    return replace(entries.read_entry((method, given)), compressor=entry.get("compressor"))
-
-
-def _clashing(method: Method) -> dict[str, str]:
-    """New names for parameters that tuning would take for a compressor's share or for a count of steps."""
-    kinds = get_type_hints(method.hyper)
-    return {name: f"{name}_" for name in kinds if name == DELTA or (name in ("H", "tau") and kinds[name] is not int)}
-
-
-def _renamed(method: Method, names: Mapping[str, str]) -> Method:
-    old = method.hyper
-    fields = [names.get(name, name) for name in old._fields]
-    hyper = namedtuple("hyper", fields, defaults=old._field_defaults.values())  # type: ignore[misc]
-    hyper.__annotations__ = dict(zip(fields, get_type_hints(old, include_extras=True).values(), strict=True))
-    return replace(
-        method,
-        step=lambda s, w, h, t: method.step(s, w, old(*h), t),
-        hyper=hyper,
-        rounds=lambda h: method.rounds(old(*h)),
-        usual={names.get(name, name): value for name, value in method.usual.items()},
-        tuned={names.get(name, name): declared for name, declared in method.tuned.items()},
-        fixed=tuple(names.get(name, name) for name in method.fixed),
-    )
+    return replace(entries.read_with_any_names(method, given), compressor=entry.get("compressor"))
 
 
 def _subject(entry: Entry, task: Task, plan: Plan) -> Entrant:

@@ -19,24 +19,29 @@ from verify_rates._pricing.settings import Choice
 from verify_rates._pricing.workload import DEFAULT_COMPUTE, default_size
 from verify_rates._support.threads import one_thread
 from verify_rates._tuning.network_search import NetworkSearch
-from verify_rates._tuning.question.entries import Entry, read_entry
+from verify_rates._tuning.question.entries import Entry, read_with_any_names
 from verify_rates._tuning.question.experiments import MIN_SEEDS
 from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.problems import read_tasks
-from verify_rates._tuning.ranking import SEED_FACTORS
+from verify_rates._tuning.question.reserved_names import find_clashes, rename
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.probes import has_momentum
 from verify_rates._tuning.runs.remarks import explain_shortfall, warn_of_brief_runs
-from verify_rates._tuning.runs.step_size_search import HORIZON_GROWTH, Ending, Tuned, guess_start, measure_step_size
+from verify_rates._tuning.runs.seed_counts import MOST_SEEDS
+from verify_rates._tuning.runs.step_size_search import (
+    HORIZON_GROWTH,
+    Ending,
+    Tuned,
+    guess_start,
+    is_at_floor,
+    measure_step_size,
+)
 from verify_rates._tuning.runs.tuner import Tuner
 from verify_rates._tuning.tuned_runs import TunedRuns, TuningQuestion
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.setup_cache import store_of_setup
 from verify_rates.solvers._engine.engine_choice import one_search
 from verify_rates.solvers.compressors._two_way import TwoWay
-
-NARROW = 1.5  # a time whose interval spans a larger factor gets more seeds
-LUCKY_SEEDS = "Warning: some tuned runs miss the target with more seeds, so their time is doubtful"
 
 
 @one_thread()
@@ -50,7 +55,8 @@ def tune_experiment(question: TuningQuestion) -> TunedRuns:
         with one_search() as search:
             runs = _tune(question)
         engine = {"engine": "numba"} if search.has_compiled and runs.run else {}
-        return asdict(replace(runs, run={**runs.run, **engine}))
+        own_names = {free: own for own, free in find_clashes(question.setup.method).items()}
+        return asdict(replace(runs, hyper=rename(runs.hyper, own_names), run={**runs.run, **engine}))
 
     try:
         return TunedRuns(**store_of_setup("tunings", question.setup.as_it_ran()).get(key, tune))
@@ -62,8 +68,8 @@ def _tune(question: TuningQuestion) -> TunedRuns:
     entrant = _make_entrant(question)
     (link,) = entrant.plan.links
     if "gamma" in question.asked.hyper:
-        choice, tuner = entrant.mildest, Tuner(entrant)
-        tuned = _measure_given_rate(entrant, question)
+        choice, tuner = entrant.mildest, Tuner(entrant, is_final=True)
+        tuned = tuner.measure_closely(choice, _measure_given_rate(entrant, question))
     else:
         search = NetworkSearch(entrant, on_stage=lambda _: None)
         search.tune(shows_prediction=False)
@@ -72,32 +78,11 @@ def _tune(question: TuningQuestion) -> TunedRuns:
 
     if tuned.ending is not Ending.REACHED:
         steps = math.nan if tuned.ending in (Ending.CUT, Ending.STALLS) else math.inf
-        shortfall = explain_shortfall(entrant, tuned)
-        if "gamma" in question.asked.hyper and tuned.ending is Ending.DIVERGES:
-            shortfall = "at the given learning rate, the runs diverge or leave the target"
+        shortfall = explain_shortfall(entrant, tuned, has_given_rate="gamma" in question.asked.hyper)
         nearest = TunedRuns() if tuned.convergence.diverged else _as_data(entrant, tuner, choice, tuned)
         return replace(nearest, steps=steps, least_steps=tuned.horizon, shortfall=shortfall)
 
-    # Only its own interval decides on more seeds, so that a time is the same beside any rivals.
-    for factor in SEED_FACTORS if question.asked.seeds is None else ():
-        low, high = tuned.convergence.interval
-        if high <= NARROW * low:
-            break
-        again = _with_more_seeds(entrant, question, choice, tuned, factor)
-        if again.ending is not Ending.REACHED:
-            runs = _as_data(entrant, tuner, choice, tuned)
-            return replace(runs, doubts=[*runs.doubts, LUCKY_SEEDS])
-        tuned = again
     return _as_data(entrant, tuner, choice, tuned)
-
-
-def _with_more_seeds(entrant: Entrant, question: TuningQuestion, choice: Choice, known: Tuned, factor: int) -> Tuned:
-    """Measure the tuned runs again, with so many times the usual seeds."""
-    entrant = replace(entrant, plan=replace(entrant.plan, seeds=factor * entrant.plan.seeds))
-    if "gamma" in question.asked.hyper:
-        return _measure_given_rate(entrant, question)
-    steps = known.convergence.steps
-    return Tuner(entrant).measure_again(choice, known.gamma, steps, length=steps)
 
 
 def _as_data(entrant: Entrant, tuner: Tuner, choice: Choice, tuned: Tuned) -> TunedRuns:
@@ -121,6 +106,8 @@ def _measure_given_rate(entrant: Entrant, question: TuningQuestion) -> Tuned:
         tuned = measure_step_size(runner, task, settings, runner.eps(task), gamma, expected)
         if tuned.convergence.diverged:
             return tuned._replace(ending=Ending.DIVERGES)
+        if is_at_floor(runner, task, tuned.convergence):
+            return tuned._replace(ending=Ending.FLOOR)
         if tuned.ending is Ending.REACHED or expected * HORIZON_GROWTH > question.max_steps:
             return tuned
         expected *= HORIZON_GROWTH
@@ -140,6 +127,7 @@ def _make_entrant(question: TuningQuestion) -> Entrant:
         network={"compute": DEFAULT_COMPUTE, "size": default_size(task.problem)},
         runs={name: value for name, value in options.items() if value is not None},
         seeds=seeds if seeds and seeds >= MIN_SEEDS else Plan.seeds,
+        most_seeds=MOST_SEEDS if seeds is None else 0,
         seed=asked.seed,
         batches=(asked._batches,),
         most_rounds=math.ceil(question.max_steps / steps_per_round(question.setup)),
@@ -167,7 +155,7 @@ def _make_entry(question: TuningQuestion) -> Entry:
         for name, value in hyper.items()
         if name not in left_open and (name in named or isinstance(value, int))
     }
-    entry = read_entry((method, values))
+    entry = read_with_any_names(method, values)
     if entry.is_asynchronous:
         raise UsageError("the steps of asynchronous workers depend on the network, so only `compare` tunes them.")
     if isinstance(question.setup.compressor, TwoWay):

@@ -1,14 +1,15 @@
 """Decide which measured times are the fastest.
 
-Two times tie if they are within the factor 1.1, or within 1.25 with overlapping 95 % intervals.  If the intervals
-overlap at a larger distance, the first place is undecided.
+Two times tie if they are within the factor 1.1.  At a larger distance the shorter one wins, unless their 95 % intervals
+overlap; then the first place is undecided.  That is a cautious test, since a search often misses the best values by
+about 10 %, which no interval shows.
 """
 
 from __future__ import annotations
 
 import math
 import statistics
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 from typing import Protocol
 
 from verify_rates._support.lazy_imports import later
@@ -17,9 +18,6 @@ with later():
     from scipy import special
 
 TIE = 1.1  # times within this factor tie, since all parameters are tuned on grids
-NEAR = 1.25  # times within this factor tie if their intervals overlap
-SEED_FACTORS = (2, 4)  # on the seeds of an uncertain time; the last one at least halves an interval
-WIDE = 2  # a time whose interval spans this factor is too uncertain to lead or to tie
 
 
 class Time(Protocol):
@@ -66,21 +64,9 @@ def tied(points: Sequence[Time]) -> tuple[int, ...]:
     """Return the indices of the fastest method and of those that tie with it.  A wide interval makes no tie."""
     indices = fastest(points)
     least = min((points[index].tuned for index in indices), default=math.inf)
-    return tuple(index for index in indices if points[index].tuned <= NEAR * least)
+    return tuple(index for index in indices if points[index].tuned <= TIE * least)
 
 
 def is_undecided(points: Sequence[Time]) -> bool:
-    """Return whether a method is far behind the fastest, but their intervals overlap."""
+    """Return whether a method is too far behind the fastest for a tie, but their intervals overlap."""
     return tied(points) != fastest(points)
-
-
-def most_uncertain(points: Sequence[Time], done: Collection[int]) -> int | None:
-    """Return the contender that should get more seeds next, unless it is ``done``; None if the first place is clear."""
-    # If the order is undecided, every interval is worth narrowing.  Otherwise only a wide one is.
-    min_width = 1 if is_undecided(points) else WIDE
-    widths = {index: _interval_ratio(points[index]) for index in fastest(points) if index not in done}
-    return max((index for index in widths if widths[index] > min_width), key=widths.__getitem__, default=None)
-
-
-def _interval_ratio(point: Time) -> float:
-    return point.tuned_high / point.tuned_low if point.tuned_low > 0 else math.nan

@@ -39,10 +39,7 @@ FILES = {
     "solvers._traced": "outside=side_effects clock=time_dependence",
     "_arguments": "ignored=ignored_arguments",
     "_browse": "printed=entry_labels readings=applicability",
-    "_compare": (
-        "ahead=prefetch arrived=staleness_summary along_trace=trace_comparison words=number_formats "
-        "more_seeds=tie_breaks"
-    ),
+    "_compare": "ahead=prefetch arrived=staleness_summary along_trace=trace_comparison words=number_formats",
     "_compare.answer": "short=short_answer",
     "_compare.question": "recording=bandwidth_trace control=deco_options errors=error_measures",
     "_compare.runs": (

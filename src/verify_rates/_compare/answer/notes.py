@@ -53,8 +53,8 @@ def _general_notes(studies: Sequence[Study], network: str) -> Iterator[str]:
         yield "A prediction is an estimate on the problem's quadratic model. Only runs show whether it holds."
     if any(point.tuned_low < point.tuned_high for point in points):
         yield (
-            "Intervals have 95 % over fresh seeds. Times tie if they differ by under 10 %, or by under 25 % while "
-            "their intervals overlap. If the intervals of more distant times overlap, the order is undecided."
+            "A 95 % interval is about the time at the printed values, over fresh seeds. Times tie if they differ by "
+            "at most 10 %. If the intervals of more distant times overlap, the order is undecided."
         )
     if any(math.isfinite(point.forced) for point in points):
         yield "The worst case lies between what an explicit function forces and the bound."

@@ -186,7 +186,7 @@ class Trace:
     Attributes
     ----------
     target : the error that they were to reach.
-    error, low, high : the mean over the seeds, and their range.
+    error, low, high : the mean over the seeds, and a range that holds it and the first few seeds.
     sent, received : the bits of one worker.
     """
 

@@ -25,6 +25,7 @@ from verify_rates._pricing.settings import Settings
 from verify_rates._support.progress import doing
 from verify_rates._tuning.question.error_measures import MEASURES
 from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.curves import round_up_to_rounds
 from verify_rates._tuning.runs.runner import MAX_STEPS, Convergence, Runner
 from verify_rates._tuning.runs.step_size_search import confirm_step_size, guess_start, search_step_size
 
@@ -142,7 +143,8 @@ class _ProbeMeasurement:
         first, second = (run_at_best_step_size(self.tester.runner, *case) for case in self.cases)
         if math.isinf(first.steps) or math.isinf(second.steps):
             return math.nan, math.nan, math.nan
-        low, high = np.percentile(self.probe.exponent(np.array(first.draws), np.array(second.draws)), [2.5, 97.5])
+        draws = (np.array([round_up_to_rounds(one, run.period) for one in run.draws]) for run in (first, second))
+        low, high = np.percentile(self.probe.exponent(*draws), [2.5, 97.5])
         return float(self.probe.exponent(first.steps, second.steps)), float(low), float(high)
 
     def _make_case(self, values: Mapping[str, float]) -> _HardCase:

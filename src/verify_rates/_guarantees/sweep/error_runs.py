@@ -20,6 +20,9 @@ from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
 from verify_rates.solvers._engine.run_cache import keeping_runs
 
+MOST_DRAWN = 32  # seeds of a tuned curve, which has far more records than a measured time
+BAND_SEEDS = 8  # the most whose range a tuned curve shows
+
 
 class Drawn(NamedTuple):
     """What a figure of errors shows of one setting.  Deterministic runs have no ``seeds``."""
@@ -34,7 +37,7 @@ def choose_drawn(answer: Guarantee, record: Record) -> Drawn:
     asked, tuned = record.setting.experiment, record.tuned
     has_own_measure = asked.measure is not None and "measure" not in asked._chosen
     is_tuned = bool(tuned and tuned.values and tuned.seeds)
-    seeds = tuned.seeds if tuned and is_tuned else len(answer.history.bits)
+    seeds = min(tuned.seeds, MOST_DRAWN) if tuned and is_tuned else len(answer.history.bits)
     return Drawn(
         measure=next(iter(answer._as_asked.values)) if has_own_measure else record.compared_measure,
         seeds=seeds if is_random(setup_of(answer.history)) else 0,
@@ -45,7 +48,7 @@ def choose_drawn(answer: Guarantee, record: Record) -> Drawn:
 
 def count_band_seeds(drawn: Iterable[Drawn]) -> int:
     """A range widens with the number of seeds, so all bands of a figure take the same number."""
-    return min((one.seeds for one in drawn if one.seeds > 1), default=1)
+    return min((min(one.seeds, BAND_SEEDS) if one.is_tuned else one.seeds for one in drawn if one.seeds > 1), default=1)
 
 
 @keeping_runs()
@@ -73,7 +76,8 @@ def _tuned_experiment(answer: Guarantee, record: Record, drawn: Drawn, period: i
     tuned = answer._tuning.best_experiment(answer.experiment)
     steps = max(cast(int, tuned.steps), 0 if "steps" in asked._chosen else asked.steps or 0)
     measure = tuned.measure if drawn.measure == record.measure else asked.measure
-    return replace(tuned, steps=steps, every=_record_spacing(steps, period), measure=measure, arrival="lasting")
+    seeds, every = drawn.seeds or tuned.seeds, _record_spacing(steps, period)
+    return replace(tuned, steps=steps, seeds=seeds, every=every, measure=measure, arrival="lasting")
 
 
 def _record_spacing(steps: int, period: int) -> int:

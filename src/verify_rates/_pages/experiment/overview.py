@@ -10,7 +10,7 @@ from verify_rates._pages.experiment.gains import Gain, Raced
 from verify_rates._pages.experiment.opening_race import RULE, in_order
 from verify_rates._pages.experiment.section import condition, seconds_shown
 from verify_rates._pages.experiment.stored_results import Stored
-from verify_rates._tuning.ranking import NEAR, TIE
+from verify_rates._tuning.ranking import TIE
 from verify_rates.theory.claims import Bounded
 
 INTRODUCTION = (
@@ -27,8 +27,8 @@ The seconds of a step are modelled, mostly for vectors of 50 MB, which are far l
 - Each time has a 95 % interval over the seeds. It can have no width, since runs end after whole rounds, and \
 some have nothing random. \
 The brackets hold all ratios that the two intervals allow.
-- Two methods tie if the longer time is at most {TIE} times the shorter one, or at most {NEAR} times while the \
-brackets contain 1. A larger lead is undecided while they contain 1. A gain has as many digits as this rule needs.
+- Two methods tie if the longer time is at most {TIE} times the shorter one. \
+A larger lead is undecided while the brackets contain 1. A gain has as many digits as this rule needs.
 - The first gain keeps the given batch, as most papers do. For the second, each method may average as many batches as \
 suits it best, up to a limit that its page names. On a slow link, that alone removes much of the waiting.
 - The search for that batch is a local one. So each side keeps its time at the given batch if that is shorter. \

@@ -30,6 +30,7 @@ from verify_rates._pricing.settings import (
 )
 from verify_rates._pricing.values import as_list, as_numbers, as_values, require_an_exchange
 from verify_rates._tuning.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
+from verify_rates._tuning.question.reserved_names import find_clashes, rename, without_clashes
 from verify_rates._tuning.question.task import Task
 from verify_rates.errors import Unsupported, UsageError, found, whole
 from verify_rates.solvers._hyper.learning_rate import with_gamma
@@ -389,6 +390,11 @@ def read_entry(spec: MethodSpec) -> Entry:
     return entry
 
 
+def read_with_any_names(method: Method, values: Mapping[str, Given]) -> Entry:
+    """Read a method whose delta, H or tau may mean something else.  The entry has the names of ``find_clashes``."""
+    return read_entry((without_clashes(method), rename(values, find_clashes(method))))
+
+
 def _split(spec: MethodSpec) -> tuple[str | Method, dict[str, object]]:
     """Separate a method or its name from its options."""
     if isinstance(spec, tuple) and _is_pair(spec):
@@ -408,13 +414,13 @@ def _require_tunable(method: Method) -> None:
     """
     if "gamma" not in method.hyper._fields:
         raise UsageError(f"compare tunes the learning rate gamma, and {method.name} has none.")
-    if "delta" in method.hyper._fields:
+    clashes = find_clashes(method)
+    if "delta" in clashes:
         raise UsageError(f"delta is both the compression ratio and a parameter of {method.name}; rename the parameter.")
-    for name in ("H", "tau"):
-        if get_type_hints(method.hyper).get(name, int) is not int:
-            raise UsageError(
-                f"compare takes {name} for a count of steps; make it an int of {method.name}, or rename it."
-            )
+    if clashes:
+        raise UsageError(
+            f"compare takes {min(clashes)} for a count of steps; make it an int of {method.name}, or rename it."
+        )
 
 
 def _read_hyper_parameters(method: Method, options: Mapping[str, object]) -> dict[str, tuple[float, ...]]:

@@ -14,9 +14,8 @@ from verify_rates.problems.families.network import Network
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.method import _BuiltIn, get_method
 
-# The best momentum is 0.5 on the digits and 0.8 on a9a, so the usual 0.9 alone would be a weak rival.
-RIVALS = {"sgd_momentum": {"beta": [0, 0.5, 0.8, 0.9, 0.95]}, "local_sgd": {}}
-RIVALS_ON_NEURAL_NETWORKS = RIVALS | {"adam": {}}
+RIVALS = ("sgd_momentum", "local_sgd")
+RIVALS_ON_NEURAL_NETWORKS = (*RIVALS, "adam")
 
 
 def list_rivals(task: Task, mapped: Sequence[Entry]) -> list[Entry]:
@@ -24,7 +23,7 @@ def list_rivals(task: Task, mapped: Sequence[Entry]) -> list[Entry]:
     if task.allocates:  # they would seek a common minimiser, which is another task
         return []
     is_neural = isinstance(task.problem, Network) or shapes_of(task.problem)
-    options = RIVALS_ON_NEURAL_NETWORKS if is_neural else RIVALS
-    rivals = [read_entry((get_method(_BuiltIn(name)), values)) for name, values in options.items()]
+    names = RIVALS_ON_NEURAL_NETWORKS if is_neural else RIVALS
+    rivals = [read_entry(get_method(_BuiltIn(name))) for name in names]
     labels = {entry.label for entry in mapped}
     return [rival for rival in rivals if rival.label not in labels]

@@ -9,10 +9,14 @@ import math
 from typing import NamedTuple
 
 import numpy as np
+from scipy import special
 
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED, STAYS, arrival
 
-BOOTSTRAP_SAMPLES = 100  # of the seeds, for an interval
+BOOTSTRAP_SAMPLES = 200  # of the seeds, for an interval
+# The upper side of an interval over its longer side, on a logarithmic scale.  With it, the intervals of 3 to 256 seeds
+# cover as they should; see benchmarks/intervals.py.
+UPPER_SIDE = 1.3
 
 
 class Curve(NamedTuple):
@@ -33,27 +37,27 @@ class Curve(NamedTuple):
     eps: float
     period: int
 
-    def steps_to_accuracy(self, seeds: np.ndarray | slice = slice(None)) -> float:
-        """Return the steps, in whole rounds, after which the mean of these seeds stays at eps; inf if it does not."""
-        return round_up_to_rounds(self.crossing(seeds), self.period)
+    def steps_to_accuracy(self) -> float:
+        """Return the steps, in whole rounds, after which the mean of the seeds stays at eps; inf if it does not."""
+        return round_up_to_rounds(self.crossing(), self.period)
 
     def crossing(self, seeds: np.ndarray | slice = slice(None)) -> float:
-        """Return the same steps before they are rounded.
+        """Return the same steps for these seeds, before they are rounded.
 
         They are the first time t at which the error is at most eps, and its mean from t to ``STAYS * t`` is too.
         """
         return arrival(self.steps, self.errors[seeds].mean(axis=0), self.eps)
 
     def bootstrap_steps(self) -> list[float]:
-        """Return the steps to the accuracy in each bootstrap sample of the seeds."""
+        """Return the crossing in each bootstrap sample of the seeds."""
         count = len(self.errors)
         if count == 1:
-            return [self.steps_to_accuracy()] * BOOTSTRAP_SAMPLES
+            return [self.crossing()] * BOOTSTRAP_SAMPLES
         # A run ends soon after the mean of all seeds has converged.  A slower sample is taken to keep its last error.
         longest = float(self.steps[-1])
         errors = np.column_stack([self.errors, self.errors[:, -1]])
         continued = self._replace(steps=np.append(self.steps, STAYS * longest), errors=errors)
-        return [min(continued.steps_to_accuracy(seeds), longest) for seeds in resample_seeds(count)]
+        return [min(continued.crossing(seeds), longest) for seeds in resample_seeds(count)]
 
     @property
     def relative_error(self) -> float:
@@ -76,6 +80,23 @@ class Curve(NamedTuple):
 def resample_seeds(count: int) -> np.ndarray:
     """Draw the numbers of the seeds with replacement, as an array (samples, count)."""
     return np.random.default_rng(0).integers(count, size=(BOOTSTRAP_SAMPLES, count))
+
+
+def interval_of_crossing(crossing: float, draws: list[float], seeds: int) -> tuple[float, float]:
+    """Return the 95 % interval of a crossing that so many seeds have measured, from its bootstrap ``draws``.
+
+    The percentiles alone cover too seldom, for two reasons:
+
+    1. The bootstrap varies too little with few seeds.  So both sides are widened on a logarithmic scale, by the ratio
+       of Student's quantile to the normal one, and by Bessel's correction.
+    2. It knows only the seeds that were drawn.  A few slow seeds dominate the mean, and a sample without them is both
+       early and narrow.  So the upper side is ``UPPER_SIDE`` times as long as the longer one.
+    """
+    count = max(seeds, 2)
+    widening = special.stdtrit(count - 1, 0.975) / special.ndtri(0.975) * math.sqrt(count / (count - 1))
+    low, high = np.percentile(draws, [2.5, 97.5]) / crossing
+    below, above = max(1 / low, 1) ** widening, max(high, 1) ** widening
+    return float(crossing / below), float(crossing * max(below, above) ** UPPER_SIDE)
 
 
 def round_up_to_rounds(steps: float, period: int) -> float:

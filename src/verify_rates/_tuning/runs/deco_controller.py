@@ -265,6 +265,10 @@ class _AdaptiveRunner(Runner):
         """Return True, since the seeds differ at least in their start in the trace."""
         return True
 
+    def affordable_seeds(self, task: Task, settings: Settings, steps: float, seconds: float) -> int:
+        """Return 0, since each seed runs alone, and its course must be timed too."""
+        return 0
+
     def _key_of_run(self, task: Task, run: Run) -> list[object]:
         entrant = self.entrant
         network = [repr(entrant.recording), list(entrant.mean_link), repr(entrant.plan.network)]

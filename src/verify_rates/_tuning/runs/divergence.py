@@ -1,19 +1,22 @@
 """Tell whether the error of one long run grows, leaves its target, or only scatters.
 
 A step size that is slightly too long may reach the accuracy first and diverge later.  The tuning uses these tests to
-reject it.  ``errors`` are those of one seed, recorded at equal distances.
+reject it.  ``errors`` are the mean of a few seeds, recorded at equal distances.
 """
 
 from __future__ import annotations
 
 import numpy as np
 
-from verify_rates.theory._quadratic.prediction.curve import STAYS, arrival
+from verify_rates.theory._quadratic.prediction.curve import SETTLED_ABOVE, STAYS, arrival
 
 FAR_ABOVE = 10  # times a reference error; noise does not keep an error so far above its mean
 VISIBLE_FACTOR = 2  # the least factor that counts as a rise or a fall
 LAST_PART = 20  # the last twentieth stands for the end of a run, whose error may oscillate
-LONG_ENOUGH = 4  # times the steps to the target; in a shorter run, the noise of one seed does not average out
+FEWEST_LATE_RECORDS = 8  # that can show a floor
+JITTER = 2  # standard errors of the fall between two quarters
+NO_FALL = 1e-6  # of the expected fall
+LONG_ENOUGH = 4  # times the steps to the target; in a shorter run, the noise of a few seeds does not average out
 
 
 def ends_far_above(errors: np.ndarray, reference: float) -> bool:
@@ -29,26 +32,67 @@ def ends_far_above(errors: np.ndarray, reference: float) -> bool:
     return bool(late > FAR_ABOVE * reference and not is_falling_again)
 
 
-def leaves_target(steps: np.ndarray, errors: np.ndarray, eps: float, needed: float, *, may_scatter: bool) -> bool:
-    """Return whether a run that reaches eps in about the ``needed`` steps later lies visibly above it.
+def leaves_target(
+    steps: np.ndarray, errors: np.ndarray, eps: float, needed: float, *, is_noisy: bool, is_convex: bool
+) -> bool:
+    """Return whether a run that reaches eps in about the ``needed`` steps later lies above it.
 
     Beyond the stable step sizes, a logistic loss does not blow up: its error cycles, or returns in short bursts, which
-    a median misses.  So a single error decides.  If errors ``may_scatter``, as with noise, the means over both halves
-    of the later steps must lie above.
+    a median misses.  So without noise a single error decides.  With noise, the mean over the second half of the later
+    steps does.  Without convexity, the gradient may rise for a while as a run leaves a plateau, so both halves must
+    lie visibly above.
 
-    >>> steps, once, often = np.arange(60), np.r_[9, np.zeros(40), 99, np.zeros(18)], np.tile([99] + 14 * [0], 4)
-    >>> [leaves_target(steps, errors, 1, 1, may_scatter=True) for errors in (once, often)]
+    >>> steps = np.arange(60)
+    >>> once, late = np.r_[9, np.zeros(40), 9, np.zeros(18)], np.r_[9, np.zeros(40), np.full(19, 9)]
+    >>> [leaves_target(steps, errors, 1, 1, is_noisy=True, is_convex=True) for errors in (once, late)]
     [False, True]
-    >>> leaves_target(steps, once, 1, 1, may_scatter=False)
+    >>> leaves_target(steps, once, 1, 1, is_noisy=False, is_convex=True)
     True
+    >>> leaves_target(steps, late, 1, 1, is_noisy=True, is_convex=False)
+    False
     """
     if (own_steps := arrival(steps, errors, eps)) < np.inf:  # `needed` may be an estimate
         needed = max(needed, own_steps)
     later = errors[steps > STAYS * needed]
-    if not may_scatter:
+    if is_convex and not is_noisy:
         return bool(later.max(initial=0) > VISIBLE_FACTOR * eps)
-    is_long = steps[-1] >= LONG_ENOUGH * needed
-    return bool(is_long and all(half.mean() > VISIBLE_FACTOR * eps for half in np.array_split(later, 2)))
+    if steps[-1] < LONG_ENOUGH * needed:
+        return False
+    first, second = (half.mean() for half in np.array_split(later, 2))
+    return bool(second > SETTLED_ABOVE * eps if is_convex else min(first, second) > VISIBLE_FACTOR * eps)
+
+
+def seeds_leave_doubt(errors: np.ndarray, eps: float) -> bool:
+    """Return whether chance may decide ``leaves_target`` for these errors, which have a row for each seed.
+
+    That is so unless all seeds end clearly on one side of its limit.
+
+    >>> [seeds_leave_doubt(np.outer(levels, np.ones(60)), eps=1) for levels in ([0.8, 0.5], [1.5, 3], [1, 9], [9, 9])]
+    [False, True, True, False]
+    """
+    late = errors[:, errors.shape[1] // 2 :].mean(axis=1)
+    return bool(np.isfinite(late).all() and late.mean() > eps and late.min() < VISIBLE_FACTOR**2 * eps)
+
+
+def has_stopped_falling(errors: np.ndarray, expected_fall: float) -> bool:
+    """Return whether a deterministic run rests or cycles in its second half.
+
+    A slow run falls smoothly, however little.  So the fall from the third quarter to the last may not exceed what the
+    jitter between the records explains.  ``expected_fall`` is what a converging run would show there at least, and the
+    jitter must be too small to hide it.  Falls are differences of logarithms.
+
+    >>> steps = np.arange(60)
+    >>> [has_stopped_falling(errors, 0.5) for errors in (np.ones(60), 1 + 0.01 * (-1) ** steps, 0.9999**steps)]
+    [True, True, False]
+    """
+    late = errors[len(errors) // 2 :]
+    if len(late) < FEWEST_LATE_RECORDS or late.min() <= 0:
+        return False
+    logs = np.log(late)
+    earlier, last = np.array_split(logs, 2)
+    jitter = JITTER * np.diff(logs).std() / np.sqrt(len(last))
+    is_flat = earlier.mean() - last.mean() <= jitter + NO_FALL * min(expected_fall, 1)
+    return bool(is_flat and VISIBLE_FACTOR**2 * jitter < min(expected_fall, 1))
 
 
 def is_rising(errors: np.ndarray) -> bool:

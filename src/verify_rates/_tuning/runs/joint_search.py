@@ -22,6 +22,7 @@ from verify_rates._support.line_search import climbed
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs import schedule_tuner
+from verify_rates._tuning.runs.coordinates import DIGITS, Coordinate
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.runner import Convergence
 from verify_rates._tuning.runs.step_size_search import (
@@ -36,7 +37,6 @@ from verify_rates._tuning.runs.step_size_search import (
     search_step_size,
 )
 from verify_rates.solvers._engine.batched_measures import LARGE_DATA
-from verify_rates.solvers._tunable import Tunable
 
 with later():
     from scipy.optimize import minimize
@@ -47,15 +47,14 @@ DESCENTS = 3  # once a run has arrived; each begins at the best point so far
 GAIN = 0.9  # another descent follows if one has cut the steps to this fraction
 CHEAP_RUN = 200  # steps; on small data, such runs always get two whole descents
 RESOLUTION = 0.3  # a descent ends with a simplex of this size
-SEEDS = 4  # two would let the many trials fit their luck
+SEEDS, MOST_SEEDS = 4, 16  # with few seeds, the many trials fit their luck
+TRIAL_SECONDS = 0.05  # a trial gets more than the fewest seeds within this estimate
 RECORDS = 30  # of a trial; on large data, its exact errors cost more than its steps
 SHORT_HORIZON = 1600  # steps; longer runs vary all values only once some run has arrived
 NEARLY = 2  # times the target
 SLACK = 1.15  # the trials of a descent are cut at this multiple of the fewest steps before it
 # All trials together get the steps of so many runs of the greatest length, and at most MAX_WORK steps.
 LONGEST_RUNS, MAX_WORK = 40, 400_000
-DIGITS = 3  # of a tuned value, so that a table prints the value that was run
-LINEAR_UNITS = 4  # the length of a range that has no logarithm
 
 Point = tuple[float, ...]
 
@@ -65,40 +64,6 @@ class Found(NamedTuple):
 
     choice: Choice
     tuned: Tuned
-
-
-class _Coordinate(NamedTuple):
-    """The scale on which one value is searched."""
-
-    declared: Tunable
-
-    @property
-    def is_decay(self) -> bool:
-        return self.declared.low == 0 and self.declared.high < 1
-
-    @property
-    def is_linear(self) -> bool:
-        return self.declared.low == 0 and not self.is_decay
-
-    @property
-    def is_share(self) -> bool:
-        """Whether it is like a consensus step size, which can diverge at any learning rate if it is too large."""
-        return self.declared.low > 0 and self.declared.high <= 1 and not self.declared.scales_step
-
-    def of(self, value: float) -> float:
-        value = self._clipped(value)
-        if self.is_linear:
-            return LINEAR_UNITS * value / self.declared.high
-        return -math.log2(1 - value) if self.is_decay else math.log2(value)
-
-    def value_at(self, place: float) -> float:
-        if self.is_decay:
-            return self._clipped(round(1 - 2**-place, max(DIGITS, math.ceil(place * math.log10(2)))))
-        value = place * self.declared.high / LINEAR_UNITS if self.is_linear else 2**place
-        return self._clipped(round_to_digits(value, DIGITS))
-
-    def _clipped(self, value: float) -> float:
-        return float(min(max(value, self.declared.low), self.declared.high))
 
 
 class JointSearch:
@@ -112,11 +77,10 @@ class JointSearch:
         self._eps = entrant.runner.eps(entrant.task)
         self._target = entrant.runner.relative_target(entrant.task)
 
-        self._coordinates = {name: _Coordinate(declared) for name, declared in entrant.entry.open_values.items()}
+        self._coordinates = {name: Coordinate(declared) for name, declared in entrant.entry.open_values.items()}
         coordinates = self._coordinates.values()
-        self._lowest = np.array([-math.inf, *(one.of(0) for one in coordinates)])
-        self._highest = np.array([math.inf, *(one.of(math.inf) for one in coordinates)])
-        self._scales_step = np.array([one.declared.scales_step and not one.is_linear for one in coordinates], float)
+        self._lowest = np.array([-math.inf, *(one.ends[0] for one in coordinates)])
+        self._highest = np.array([math.inf, *(one.ends[1] for one in coordinates)])
 
         self._work_left = min(LONGEST_RUNS * max_steps, MAX_WORK)
         self._horizon = math.inf
@@ -132,6 +96,7 @@ class JointSearch:
             return self._search_with_schedule(point, start.steps)
 
         horizon = min(start.steps, self._max_steps)
+        self._runner = replace(self._runner, search_seeds=self._count_seeds(horizon))
         while True:
             point = self._begin(point, horizon)
             is_last = horizon >= min(self._max_steps, SHORT_HORIZON)
@@ -154,6 +119,12 @@ class JointSearch:
         choice, gamma = self._read(point)
         return Found(choice, Tuned(gamma, self._arrivals[tuple(point)], self._horizon, Ending.REACHED))
 
+    def _count_seeds(self, horizon: float) -> int:
+        """Return the seeds of a trial.  It gets no more than those that the user has asked to measure the result."""
+        entrant = self._entrant
+        affordable = self._runner.affordable_seeds(entrant.task, entrant.complete(self._choice), horizon, TRIAL_SECONDS)
+        return max(SEEDS, min(affordable, MOST_SEEDS, entrant.plan.most_seeds or entrant.plan.seeds))
+
     def _search_learning_rate(self, point: np.ndarray, start: Start) -> Found:
         """Go on with longer runs at the best values so far.  These mean nothing if no run has lowered the error."""
         entrant = self._entrant
@@ -170,7 +141,7 @@ class JointSearch:
         """Lower the last error of a schedule of this length, and then find the shortest one at these values."""
         entrant = self._entrant
         self._horizon = steps
-        choice, gamma = self._read(self._descend(point, direction=1))
+        choice, gamma = self._read(self._descend(self._scan(point), direction=1))
         start, settings = Start(gamma, steps, is_close=True), entrant.complete(choice)
         tuned = schedule_tuner.search_step_size(
             entrant.runner, entrant.task, settings, self._eps, start, self._max_steps
@@ -186,17 +157,31 @@ class JointSearch:
         halving = np.array([1, *(one.is_share for one in self._coordinates.values())])
         safer = (point - count * halving for count in range(MAX_HALVINGS))
         point = next((one for one in safer if self._score(one) < self._score_of_miss(1)), point)
+        point = self._tune_length(point)
+        if (scanned := self._scan(point)) is not point:
+            point = self._tune_length(scanned)
+        is_nearly_there = self._score(point) < self._score_of_miss(NEARLY * self._target)
+        if is_nearly_there and not self._arrivals and horizon < min(self._max_steps, SHORT_HORIZON):
+            return point  # the next horizon lets runs arrive, and their steps are the better score
+        return self._descend(point, direction=1)
+
+    def _tune_length(self, point: np.ndarray) -> np.ndarray:
+        """Double or halve the length of a step while that helps."""
         along = np.eye(len(point))[0]
 
         def is_better(move: float, other: float) -> bool:
             return self._score(point + move * along) < self._score(point + other * along)
 
         move = climbed(is_better, 0, [1], (-MAX_HALVINGS, MAX_HALVINGS))
-        point = self._clipped(point + move * along)
-        is_nearly_there = self._score(point) < self._score_of_miss(NEARLY * self._target)
-        if is_nearly_there and not self._arrivals and horizon < min(self._max_steps, SHORT_HORIZON):
-            return point  # the next horizon lets runs arrive, and their steps are the better score
-        return self._descend(point, direction=1)
+        return self._clipped(point + move * along)
+
+    def _scan(self, point: np.ndarray) -> np.ndarray:
+        """Try each value across its range, and move it to its best place.  Return ``point`` itself if none moves."""
+        for axis, coordinate in enumerate(self._coordinates.values(), start=1):
+            is_moved = np.arange(len(point)) == axis
+            if trials := [np.where(is_moved, place, point) for place in coordinate.scanned_places]:
+                point = min([point, *trials], key=self._score)
+        return point
 
     def _descend(self, point: np.ndarray, direction: int) -> np.ndarray:
         """Return the best stable point after one descent.  Its first simplex lies in this direction, 1 or -1."""
@@ -244,7 +229,8 @@ class JointSearch:
 
     def _point_of(self, gamma: float, values: Mapping[str, float]) -> np.ndarray:
         places = [coordinate.of(values[name]) for name, coordinate in self._coordinates.items()]
-        return np.array([math.log2(gamma) + self._scales_step @ places, *places])
+        gain = sum(coordinate.log_gain(values[name]) for name, coordinate in self._coordinates.items())
+        return np.array([math.log2(gamma) + gain, *places])
 
     def _read(self, point: np.ndarray | Point) -> tuple[Choice, float]:
         """Return the choice and the learning rate."""

@@ -23,7 +23,6 @@ from functools import partial
 from typing import NamedTuple, cast
 
 import numpy as np
-from scipy import special
 
 from verify_rates._pricing.messages import Messages
 from verify_rates._pricing.number_formats import format_percent
@@ -34,13 +33,21 @@ from verify_rates._tuning.question.entries import DELAY
 from verify_rates._tuning.question.error_measures import MEASURES, describe_error
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.question.task import Task
-from verify_rates._tuning.runs.curves import Curve, running_mean
-from verify_rates._tuning.runs.divergence import ends_far_above, is_rising, leaves_target
+from verify_rates._tuning.runs.curves import Curve, interval_of_crossing, round_up_to_rounds, running_mean
+from verify_rates._tuning.runs.divergence import (
+    LONG_ENOUGH,
+    ends_far_above,
+    is_rising,
+    leaves_target,
+    seeds_leave_doubt,
+)
+from verify_rates._tuning.runs.seed_counts import FEWEST_RECORDS, affordable_seeds
 from verify_rates._work.process_pool import shared_out
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Measure
+from verify_rates.solvers._engine.preparation import make_plan
 from verify_rates.solvers._engine.proximal import NOT_SOLVED
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers._operators.measures import size_of
@@ -55,6 +62,7 @@ from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWork
 
 SEARCH_RECORDS = 60  # errors that a run records during tuning
 FRESH_RECORDS = 90  # and with fresh seeds
+FRESH_ERRORS = 8 * FRESH_RECORDS  # of all fresh seeds together, since a smoother mean needs fewer records
 AVERAGED_RUNS = 16  # runs of different lengths, in which the error of the averaged iterate is measured
 # A running mean needs this number over the target as records, or its first trapezoid would spoil it.
 MEAN_RECORDS = 10
@@ -69,6 +77,8 @@ MAX_STABILITY_STEPS = 3000  # enough to show a growth of a quarter of a percent 
 # The lengths of the run that looks for a late divergence.  They are few, so that cached runs are found again.
 STABILITY_LENGTHS = (375, 750, 1500, MAX_STABILITY_STEPS)
 STABILITY_FACTOR = 20  # that run is this many times as long as the run to the accuracy
+STABILITY_SEEDS = 4, 16  # the fewest and the most of that run, if two leave a doubt
+STABILITY_SECONDS = 0.5  # for these seeds
 DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
 FRESH_SEED_OFFSET = 10**6  # is added to the seed for runs that confirm a finding
 PROBE_STEP = 1e-6  # gamma L of a step so short that the gradient does not change over it
@@ -129,8 +139,9 @@ class Convergence(NamedTuple):
     ----------
     steps : to the accuracy; inf if the run ended before.
     relative_error : the error near the end of the run, as a fraction of the first error.
-    draws : the steps in bootstrap samples of the seeds.  Only fresh seeds have them.
+    draws : the crossings in bootstrap samples of the seeds.  Only fresh seeds have them.
     crossing : the steps before they are rounded, which tell two step sizes with equal rounds apart.
+    period : the steps of a round.
     """
 
     steps: float
@@ -139,18 +150,21 @@ class Convergence(NamedTuple):
     draws: list[float]
     run: Run
     crossing: float = math.inf
+    period: int = 1
 
     @property
     def interval(self) -> tuple[float, float]:
-        """The 95 % bootstrap interval of the steps."""
+        """The 95 % interval of the steps at this step size, in whole rounds."""
         if not self.draws:
             return math.nan, math.nan
-        count = max(self.run.seeds, 2)
-        # The bootstrap varies too little with few seeds.  So the interval is widened on a logarithmic scale, by the
-        # ratio of Student's quantile to the normal one, and by Bessel's correction.
-        widening = special.stdtrit(count - 1, 0.975) / special.ndtri(0.975) * math.sqrt(count / (count - 1))
-        low, high = (np.percentile(self.draws, [2.5, 97.5]) / self.steps) ** widening
-        return float(self.steps * min(low, 1)), float(self.steps * max(high, 1))
+        low, high = interval_of_crossing(self.crossing, self.draws, self.run.seeds)
+        return float(round_up_to_rounds(low, self.period)), float(round_up_to_rounds(high, self.period))
+
+    @property
+    def span(self) -> float:
+        """The ratio of its ends before they are rounded."""
+        low, high = interval_of_crossing(self.crossing, self.draws, self.run.seeds)
+        return high / low
 
 
 @dataclass(frozen=True)
@@ -275,7 +289,7 @@ class Runner:
 
         needed = curve.steps_to_accuracy()
         if fresh and needed < math.inf:
-            may_hide_divergence = curve.steps[-1] < self._stability_run_length(settings, needed)
+            may_hide_divergence = curve.steps[-1] < self._stability_run_lengths(task, settings, needed)[0]
             if may_hide_divergence and self.diverges_later(task, settings, gamma, eps, needed):
                 curve = curve.as_diverged()
 
@@ -283,7 +297,7 @@ class Runner:
         if fresh and curve.steps_to_accuracy() < math.inf:
             draws = self.cache.get(["draws", self._key_of_run(task, run), curve.eps, eps], curve.bootstrap_steps)
         return Convergence(
-            curve.steps_to_accuracy(), curve.relative_error, curve.diverged, draws, run, curve.crossing()
+            curve.steps_to_accuracy(), curve.relative_error, curve.diverged, draws, run, curve.crossing(), curve.period
         )
 
     def _run_within_horizon(
@@ -311,44 +325,62 @@ class Runner:
         return run, curve
 
     def diverges_later(self, task: Task, settings: Settings, gamma: float, eps: float, needed: float) -> bool:
-        """Return whether one seed diverges, or leaves the accuracy again, long after the ``needed`` steps.
+        """Return whether the seeds' mean diverges, or leaves the accuracy again, long after the ``needed`` steps.
 
         An unstable run may well pass the accuracy first.  A race to a loss is not tested, since it often trains a
         costly model.
         """
         # The longest run is made only if the error rises in the shorter one.
-        lengths = sorted({self._stability_run_length(settings, needed), self._stability_run_length(settings, math.inf)})
+        lengths = self._stability_run_lengths(task, settings, needed)
         # The run must outlast the needed steps to say anything.  With gossip it also shows if workers drift apart.
         judges_error = self.take == "last" and STAYS * needed <= lengths[0]
         if task.is_training or not (judges_error or "topology" in self.options):
             return False
-        may_scatter, period = self.is_random(task, settings) or not task.convex, self.steps_per_round(settings)
+        is_noisy, period = self.is_random(task, settings), self.steps_per_round(settings)
         for steps in lengths:
             # The bursts of a short run last a few rounds, and sparse records could miss them all.
             every = period if steps == lengths[0] and needed <= SEARCH_RECORDS * period else steps // SEARCH_RECORDS
-            record = self.record(task, Run(Choice(settings), gamma, steps, every, seeds=1, seed=self.seed))
-            (errors,) = record.values
+            run = Run(Choice(settings), gamma, steps, every, seeds=1, seed=self.seed)
+            record = self._record_stability(task, run, eps if judges_error else math.inf)
+            errors = record.values.mean(axis=0)
             if record.drifts or not np.isfinite(errors).all():
                 return True
             # Without convexity, the gradient may rise again as a run leaves a plateau, so it is held against its start.
             reference = eps if task.convex else errors[0]
             if judges_error and ends_far_above(errors, reference):
                 return True
-            has_left = judges_error and leaves_target(record.steps, errors, eps, needed, may_scatter=may_scatter)
+            has_left = judges_error and leaves_target(
+                record.steps, errors, eps, needed, is_noisy=is_noisy, is_convex=task.convex
+            )
             if has_left and (task.convex or steps == lengths[-1]):
                 return True
             if not (has_left or is_rising(errors)):
                 break
         return False
 
-    def _stability_run_length(self, settings: Settings, needed: float) -> int:
-        """Return the steps of the run that looks for a late divergence.  Whole rounds lie between its records."""
-        wanted = (
-            MAX_STABILITY_STEPS if "topology" in self.options else min(STABILITY_FACTOR * needed, MAX_STABILITY_STEPS)
-        )
-        steps = min(length for length in STABILITY_LENGTHS if length >= wanted)
+    def _record_stability(self, task: Task, run: Run, eps: float) -> Record:
+        """Record the long run with two seeds, and with more if these end too close to the limit to decide."""
+        if not self.is_random(task, run.settings):
+            return self.record(task, run)
+        record = self.record(task, run._replace(seeds=SEARCH_SEEDS))
+        if not seeds_leave_doubt(record.values, eps):
+            return record
+        affordable = self.affordable_seeds(task, run.settings, run.steps, STABILITY_SECONDS)
+        fewest, most = STABILITY_SEEDS
+        return self.record(task, run._replace(seeds=min(max(affordable, fewest), most)))
+
+    def _stability_run_lengths(self, task: Task, settings: Settings, needed: float) -> list[int]:
+        """Return the steps of the one or two runs that look for a late divergence.  Rounds fit between records."""
+        wanted = MAX_STABILITY_STEPS if "topology" in self.options else STABILITY_FACTOR * needed
+        longest = MAX_STABILITY_STEPS
+        # A biased method can pass the target on the way to its noise floor.  If slow runs were exempt from this test,
+        # a search would slow the method down until it escapes.
+        if task.convex and self.is_random(task, settings):
+            while longest < LONG_ENOUGH * needed <= MAX_STEPS:
+                longest *= 2
+        first = min((length for length in STABILITY_LENGTHS if length >= wanted), default=longest)
         unit = SEARCH_RECORDS * self.steps_per_round(settings)
-        return unit * math.ceil(steps / unit)
+        return sorted({unit * math.ceil(steps / unit) for steps in (first, longest)})
 
     def record(self, task: Task, run: Run) -> Record:
         """Return what the run has measured, from the cache if possible."""
@@ -489,7 +521,8 @@ class Runner:
         if gossips:
             steps = max(steps, MIN_GOSSIP_STEPS)
 
-        records: float = FRESH_RECORDS if fresh else self.search_records
+        seeds = self.count_seeds(task, settings, horizon, fresh)
+        records: float = min(FRESH_RECORDS, max(FEWEST_RECORDS, FRESH_ERRORS / seeds)) if fresh else self.search_records
         if self.is_mean:
             records = max(records, MEAN_RECORDS / task.target)
         spacing = self.error_spacing(settings)
@@ -500,7 +533,6 @@ class Runner:
 
         # Workers that drift apart have diverged, also if their mean is accurate.  So gossip runs on to its end.
         until = None if self.is_mean or gossips or eps <= 0 else eps
-        seeds = self.count_seeds(task, settings, horizon, fresh)
         seed = self.seed + FRESH_SEED_OFFSET if fresh else self.seed
         return Run(Choice(settings), gamma, length, every, seeds, seed, until)
 
@@ -513,19 +545,31 @@ class Runner:
         usual, fewest = (self.seeds, MIN_FRESH_SEEDS) if fresh else (self.search_seeds, 1)
         return min(usual, max(fewest, int(usual * LONG_RUN / steps)))
 
-    def _simulate_run(self, task: Task, run: Run, trials: Sequence[int] | None = None) -> History:
-        """Translate the run into the arguments of ``simulate``, and call it."""
+    def affordable_seeds(self, task: Task, settings: Settings, steps: float, seconds: float) -> int:
+        """Return how many runs of this length fit into about so many seconds."""
+        hyper, options = self._arguments_of(task, Run(Choice(settings), PROBE_STEP, 1, 1, seeds=1, seed=self.seed))
+        engine, dtype = options.pop("engine", "numba"), options.pop("dtype", "float64")
+        length = math.ceil(steps)
+        plan = make_plan(self.method, task.problem_at(batches_of(settings)), hyper, steps=1, **options)
+        plan = replace(plan, steps=length, records=np.linspace(0, length, FEWEST_RECORDS, dtype=np.int64))
+        return affordable_seeds(plan, "numpy" if self.uncompiled else engine, seconds, is_double=dtype == "float64")
+
+    def _arguments_of(self, task: Task, run: Run) -> tuple[dict[str, float | list[float]], dict]:
+        """Translate the run into the hyper-parameters and the further options of ``simulate``."""
         options = {"x0": task.start if task.is_nudged or task.x0 else None, "measures": [self.measure], **self.options}
-        hyper = {**hyper_parameters(run.settings), "gamma": run.gammas}
+        hyper: dict[str, float | list[float]] = {**hyper_parameters(run.settings), "gamma": run.gammas}
         if self.workers:
             workers = self.workers(run.settings)
             hyper[DELAY] = workers.tau
             options |= {"sampled": workers.buffer if workers.buffer < workers.n else None, "delays": workers.delays}
+        return hyper, options | {"compressor": self.compressor(task, run.settings)}
+
+    def _simulate_run(self, task: Task, run: Run, trials: Sequence[int] | None = None) -> History:
+        hyper, options = self._arguments_of(task, run)
         call_simulate = partial(
             self._simulate_with_fallback,
             task.problem_at(batches_of(run.settings)),
             hyper,
-            compressor=self.compressor(task, run.settings),
             seeds=run.seeds if trials is None else trials,
             seed=run.seed,
             jobs=self.cores,

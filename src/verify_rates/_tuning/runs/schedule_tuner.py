@@ -90,7 +90,8 @@ class Schedules:
     def interpolate_length(self, lengths: tuple[int, int], errors: tuple[float, float], eps: float) -> float:
         """Estimate the length at which the error is eps, from the final errors at a short and a long one.
 
-        A loss is taken to be linear in the logarithm of the length, and any other error to follow a power law.
+        A loss is taken to be linear in the logarithm of the length, and any other error to follow a power law.  The
+        length is not yet rounded to whole rounds.
         """
         short, long = lengths
         heights = np.array([*errors, eps])
@@ -99,7 +100,7 @@ class Schedules:
         if not can_interpolate:
             return long if errors[1] <= eps else self.round_up(LENGTH_RATIO * long)
         fraction = np.clip((before - wanted) / (before - after), -MAX_EXTRAPOLATION, 1 + MAX_EXTRAPOLATION)
-        return self.round_up(round(short * (long / short) ** fraction, DECIMALS))
+        return float(round(short * (long / short) ** fraction, DECIMALS))
 
     def report_miss(self, gamma: float, steps: int, ending: Ending, fresh: bool = False) -> Tuned:
         """Return the result of a search whose last schedule has missed the accuracy."""
@@ -147,7 +148,7 @@ def search_step_size(
             long = half
 
     errors = runs.mean_final_error(gamma_by_length[short], short), runs.mean_final_error(gamma_by_length[long], long)
-    steps = runs.interpolate_length((short, long), errors, eps)
+    steps = runs.round_up(runs.interpolate_length((short, long), errors, eps))
     convergence = Convergence(
         steps,
         runs.relative_error(errors[1]),
@@ -206,11 +207,14 @@ def measure_step_size(
 
     # A bootstrap over the seeds, for the interval of the steps.
     draws = [steps_of_seeds(seeds) for seeds in resample_seeds(len(after))]
+    crossing = steps_of_seeds(slice(None))
     convergence = Convergence(
-        steps_of_seeds(slice(None)),
+        runs.round_up(crossing),
         runs.relative_error(after.mean()),
         diverged=False,
         draws=draws,
         run=runs.plan_run(gamma, long, fresh=True),
+        crossing=crossing,
+        period=runner.steps_per_round(settings),
     )
     return Tuned(gamma, convergence, long, Ending.REACHED)

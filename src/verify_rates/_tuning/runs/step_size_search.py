@@ -18,9 +18,10 @@ import math
 from enum import StrEnum
 from typing import NamedTuple
 
-from verify_rates._pricing.settings import Settings
+from verify_rates._pricing.settings import DELTA, Settings
 from verify_rates._support.line_search import climbed
 from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.divergence import has_stopped_falling
 from verify_rates._tuning.runs.runner import LONG_RUN, MAX_STEPS, Convergence, Runner
 
 FIRST_HORIZON_IN_LAGS = 100  # a lag is the steps until a gradient has reached every worker
@@ -103,7 +104,8 @@ def search_step_size(
             return Tuned(best_gamma, run, horizon, Ending.REACHED)
 
         has_stalled = _has_stalled(final_errors)
-        if has_stalled and task.convex and _has_settled(runner, task, settings, eps, best_gamma, horizon):
+        has_settled = has_stalled and task.convex and _has_settled(runner, task, settings, eps, best_gamma, horizon)
+        if has_settled or (has_stalled and is_at_floor(runner, task, run)):
             return Tuned(best_gamma, run, horizon, Ending.FLOOR)
         is_hopeless = _gains_nothing(final_errors) if task.convex else has_stalled
         if is_hopeless and horizon >= MIN_STEPS_TO_STALL[task.convex]:
@@ -204,8 +206,28 @@ def _gains_nothing(final_errors: list[float]) -> bool:
 
 def _has_settled(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, horizon: float) -> bool:
     """Return whether gradient descent with an equally long step would have converged long before the horizon."""
-    as_gradient_step = gamma / runner.natural_step_size(task, settings) / task.values.get("L", 1.0)
-    return horizon >= SETTLED * task.gradient_descent_steps(as_gradient_step, eps)
+    return horizon >= SETTLED * task.gradient_descent_steps(_as_gradient_step(runner, task, settings, gamma), eps)
+
+
+def is_at_floor(runner: Runner, task: Task, missed: Convergence) -> bool:
+    """Return whether a deterministic run on a strongly convex problem has stopped falling above the accuracy.
+
+    Gradient descent with the step size gamma lowers the logarithm of its error by gamma mu in every step, and one that
+    keeps the fraction delta of the entries by delta times as much.
+    """
+    run, mu = missed.run, task.values.get("mu", 0.0)
+    if missed.steps < math.inf or missed.relative_error <= runner.relative_target(task) or not (task.convex and mu):
+        return False
+    if task.is_training or runner.is_mean or runner.is_random(task, run.settings):
+        return False
+    steps, (errors,), _ = runner.record(task, run)
+    rate = _as_gradient_step(runner, task, run.settings, run.gamma) * mu * run.settings.get(DELTA, 1)
+    return has_stopped_falling(errors, expected_fall=rate * steps[-1] / 4)
+
+
+def _as_gradient_step(runner: Runner, task: Task, settings: Settings, gamma: float) -> float:
+    """Return the step size at which gradient descent moves as far as the method does at gamma."""
+    return gamma / runner.natural_step_size(task, settings) / task.values.get("L", 1.0)
 
 
 class _StepSizeClimb:

@@ -2,7 +2,7 @@
 
 ``Tuner.tune`` searches the choices of H, delay, compression and batch for the fewest seconds.  It tunes the step
 size of each choice with few seeds.  That favours lucky runs, so fresh seeds, which had no part in the search, then
-measure the winner.  ``best_on`` returns the fastest measured choice.
+measure the winner.  ``best_on`` returns the fastest measured choice, and ``measure_closely`` its reported time.
 
 The prediction on the problem's quadratic model says where the tuning starts.  Once runs have confirmed it, it also
 rules out choices that lie far behind.  Where the method is plain SGD, as local SGD is at H = 1, ``adopt`` takes over
@@ -20,11 +20,13 @@ from verify_rates._pricing.settings import Choice, Settings, batches_of
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs import schedule_tuner, step_size_search
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import MAX_STEPS, Convergence, Record, Runner
+from verify_rates._tuning.runs.runner import MAX_STEPS, Convergence, Record, Run, Runner
 from verify_rates._tuning.runs.search_space import SearchSpace
+from verify_rates._tuning.runs.seed_counts import COSTLY_FACTOR, MEASURING_SECONDS, factor_on_seeds
 from verify_rates._tuning.runs.special_case import SpecialCase
 from verify_rates._tuning.runs.step_size_search import LUCKY, PATIENCE, Ending, Start, Tuned, guess_start
 from verify_rates.theory._quadratic.prediction import Prediction
+from verify_rates.theory._quadratic.prediction.curve import STAYS
 
 MAX_DISAGREEMENT = 1.5  # a prediction has failed if the run at its choice differs by a larger factor
 NEAR_BEST = 1.2  # where the model agrees with runs, a choice is tried if it comes this close to the best one
@@ -69,6 +71,7 @@ class Tuner:
         self._search_steps: dict[Choice, float] = {}  # the steps of these searches
         self._confirmed_runs: dict[Choice, Tuned] = {}  # with fresh seeds
         self._adopted: dict[Choice, Tuned] = {}  # the searches of SGD
+        self._reported: dict[tuple[Choice, Run], Tuned] = {}  # with many seeds
 
     def adopt(self, sgd: Tuner) -> None:
         """Take over what the tuning of SGD has found so far.
@@ -88,11 +91,40 @@ class Tuner:
 
         It has needed so many steps before, in a run of this length.
         """
-        expected = steps if self._gamma_tuning is step_size_search else schedule_tuner.expected_steps_for(length)
+        expected = self._expected_steps(steps, length)
         runner, settings = self._runner_and_settings(choice)
         tuned = self._gamma_tuning.measure_at_or_below(runner, self._entrant.task, settings, self._eps, gamma, expected)
         self._store_if_faster(choice, tuned)
         return tuned
+
+    def measure_closely(self, choice: Choice, confirmed: Tuned) -> Tuned:
+        """Return the time that is reported.  It depends on no rival, and it stands even if it is longer."""
+        if confirmed.ending is not Ending.REACHED:
+            return confirmed
+        key = choice, confirmed.convergence.run
+        if key not in self._reported:
+            self._reported[key] = self._measure_with_more_seeds(choice, confirmed)
+        return self._reported[key]
+
+    def _measure_with_more_seeds(self, choice: Choice, confirmed: Tuned) -> Tuned:
+        runner, settings = self._runner_and_settings(choice)
+        task, known = self._entrant.task, confirmed.convergence
+        affordable = runner.affordable_seeds(task, settings, STAYS * known.steps, MEASURING_SECONDS)
+        most = min(max(COSTLY_FACTOR, affordable / known.run.seeds), self._entrant.plan.most_seeds / runner.seeds)
+        factor = factor_on_seeds(known.span, most)
+        if factor == 1:
+            return confirmed
+
+        runner = replace(runner, seeds=factor * runner.seeds)
+        expected = self._expected_steps(known.steps, known.run.steps)
+        # If the few seeds were lucky, a learning rate that nobody has given may still shrink.
+        measure = self._gamma_tuning.measure_step_size if self._is_final else self._gamma_tuning.measure_at_or_below
+        tuned = measure(runner, task, settings, self._eps, confirmed.gamma, expected)
+        return tuned._replace(ending=Ending.DIVERGES) if tuned.convergence.diverged else tuned
+
+    def _expected_steps(self, steps: float, length: float) -> float:
+        """Return where a measurement begins, if a run of this length has needed so many steps."""
+        return steps if self._gamma_tuning is step_size_search else schedule_tuner.expected_steps_for(length)
 
     def ends_at_target(self, choice: Choice, gamma: float, length: int) -> bool:
         """Return whether fresh seeds reach the target with this one schedule, up to rounding."""

@@ -1,0 +1,49 @@
+"""Say how many seeds a run gets.  Its work is estimated from the task, and never by a clock.
+
+A time is the crossing of a flat and noisy curve.  The mean of 8 seeds dips below the target about 8 % too early, and
+that of 256 seeds does not.  So the few seeds that confirm a search only tell how noisy the time is, and it is then
+measured once with many.  Their number is fixed before they run: a loop that stopped at a narrow interval would keep
+just the samples that have missed the slow seeds.
+"""
+
+from __future__ import annotations
+
+import math
+
+from verify_rates.solvers._engine.engine_choice import expected_seconds
+from verify_rates.solvers._engine.plan import Plan
+from verify_rates.solvers._user_errors import is_own
+
+MOST_SEEDS = 256  # of a reported time
+MOST_SEEDS_ON_A_MAP = 64  # since it has many cells
+PRECISION = 1.05  # an interval that spans this factor needs no more seeds
+MEASURING_SECONDS = 3.0  # for the seeds of one reported time
+COSTLY_FACTOR = 4  # a noisy time may get so many times the usual seeds, whatever they cost
+FEWEST_RECORDS = 30  # of a run with many seeds
+
+SEED_SECONDS = 2e-4  # to set a seed up
+PRICED_SEEDS = 16  # the array engine runs several seeds at once, so the price of one is taken from so many
+
+
+def affordable_seeds(plan: Plan, engine: object, seconds: float, *, is_double: bool) -> int:
+    """Return how many runs of this plan fit into the seconds; 0 if the cost of a step is unknown."""
+    if is_own(plan.problem) or getattr(plan.problem, "runs_on_arrays", False):
+        return 0
+    engine = "numpy" if is_own(plan.compressor) else engine  # Numba may refuse it
+    each = expected_seconds(engine, plan, PRICED_SEEDS, is_double=is_double) / PRICED_SEEDS
+    return int(seconds / (SEED_SECONDS + each))
+
+
+def factor_on_seeds(span: float, most: float) -> int:
+    """Return the power of 2, up to ``most``, by which more seeds narrow an interval of this span to ``PRECISION``.
+
+    The logarithm of its span falls like the root of the seeds.
+
+    >>> [factor_on_seeds(span, most=32) for span in (1.04, 1.1, 2)], factor_on_seeds(2, most=7)
+    ([1, 4, 32], 4)
+    """
+    wanted = (math.log(span) / math.log(PRECISION)) ** 2
+    factor = 1
+    while factor < wanted and 2 * factor <= most:
+        factor *= 2
+    return factor

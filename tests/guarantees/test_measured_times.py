@@ -1,0 +1,185 @@
+"""A reported time is measured once with many seeds, and its interval covers the true time."""
+
+import math
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+
+import verify_rates as vr
+from verify_rates._experiment.runs import first_step, setup_of
+from verify_rates._tuning.one_experiment import tune_experiment
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs import curves
+from verify_rates._tuning.runs.coordinates import Coordinate
+from verify_rates._tuning.runs.runner import Convergence, Record, Run, Runner
+from verify_rates._tuning.tuned_runs import TuningQuestion
+from verify_rates.problems import get_problem
+from verify_rates.solvers._tunable import COMMON
+from verify_rates.solvers.method import get_method
+
+
+def tune(e, max_steps=2000):
+    return tune_experiment(TuningQuestion(e, setup_of(first_step(e)), e.measure, max_steps))
+
+
+# --- intervals ---
+
+
+def sgd_errors(rng, seeds, steps=90, gamma=0.1, d=6):
+    """SGD on |x|^2/2.  Its mean squared distance is known, and settles at 0.75 times the target of 1."""
+    noise = math.sqrt(0.75 * (2 - gamma) / gamma / d)
+    x, errors = np.full((seeds, d), math.sqrt(40 / d)), []
+    for _ in range(steps + 1):
+        errors.append((x**2).sum(axis=1))
+        x = x - gamma * (x + noise * rng.standard_normal(x.shape))
+    return np.array(errors).T
+
+
+TRUE_CROSSING = math.log(0.25 / 39.25) / math.log(0.9**2)
+
+
+def coverage(seeds, trials):
+    rng, covered = np.random.default_rng(0), 0
+    for _ in range(trials):
+        errors = sgd_errors(rng, seeds)[:, ::2]
+        curve = curves.Curve(np.arange(0, 91, 2), errors, errors, 1.0, 1)
+        low, high = curves.interval_of_crossing(curve.crossing(), curve.bootstrap_steps(), seeds)
+        covered += low <= TRUE_CROSSING <= high
+    return covered / trials
+
+
+@pytest.mark.exhaustive(in_ci=["8"])
+@pytest.mark.parametrize("seeds", [3, 8, 32, 256])
+def test_an_interval_covers_the_true_crossing_with_few_seeds_or_many(seeds):
+    assert coverage(seeds, trials=120) >= 0.9
+
+
+def test_the_ends_of_an_interval_are_whole_rounds():
+    run = Run({}, 0.1, 100, 4, seeds=256, seed=0)
+    convergence = Convergence(44, 0.1, False, list(np.linspace(39, 43, 50)), run, crossing=41.0, period=4)
+    assert convergence.interval == (40, 44) and 1.1 < convergence.span < 1.13
+
+
+NOISY = vr.Experiment("gd(lr=0.2)", "quadratic(n=1, d=2, mu=0.5, sigma2=0.5)", measure="distance", engine="numpy")
+
+
+@pytest.mark.slow
+def test_a_noisy_time_gets_many_seeds_unless_the_user_has_counted_them():
+    few, many = tune(NOISY.replace(seeds=8)), tune(NOISY)
+    assert (few.run["seeds"], many.run["seeds"]) == (8, 256)
+    narrow, wide = (math.log(runs.interval[1] / runs.interval[0]) for runs in (many, few))
+    assert 0 < narrow < wide / 2
+    again = NOISY.replace(arrival="first", **many.run)
+    assert vr.simulate(again).time_to()["simulated_steps"] == many.steps
+
+
+@pytest.mark.slow
+def test_a_quiet_time_is_not_measured_again():
+    assert tune(NOISY.replace(problem="quadratic(n=1, d=2, mu=0.5, sigma2=1e-6)")).run["seeds"] == 8
+
+
+# --- leaving the target ---
+
+
+def diverges_later(monkeypatch, levels, needed=20):
+    """The error of seed k dips to half the target, and then settles at levels[k] times the target."""
+    lengths = []
+
+    def record(runner, task, run):
+        lengths.append(run.steps)
+        steps = np.arange(0, run.steps + 1, run.every)
+        values = np.where(steps < 2 * needed, 0.5, np.resize(levels, (run.seeds, 1)))
+        values[:, steps < needed] = 50
+        return Record(steps, values, drifts=False)
+
+    monkeypatch.setattr(Runner, "record", record)
+    task = Task(get_problem("quadratic(sigma2=1)"), True, 0.02)
+    return Runner(get_method("gd"), "distance", "last").diverges_later(task, {}, 0.1, 1.0, needed), max(lengths)
+
+
+@pytest.mark.parametrize(
+    ("levels", "leaves"),
+    [
+        ([0.8], False),
+        ([1.9], True),
+        ([0.6, 3, 3, 3], True),  # one lucky seed does not save it
+        ([5, *15 * [0.6]], False),  # and one unlucky seed does not reject it
+    ],
+)
+def test_the_mean_of_the_seeds_decides_whether_runs_leave_the_target(monkeypatch, levels, leaves):
+    assert diverges_later(monkeypatch, levels)[0] == leaves
+
+
+def test_a_slow_run_does_not_escape_that_test(monkeypatch):
+    leaves, steps = diverges_later(monkeypatch, [3], needed=1000)
+    assert leaves and steps >= 4000
+
+
+# --- floors ---
+
+
+@pytest.mark.slow
+def test_a_deterministic_run_at_its_floor_never_arrives():
+    problem = "logistic(lam=0.1, shards=label)"
+    e = vr.Experiment("cgd(lr=0.5)", problem, compressor="topk:2", workers=4, target=1e-6, measure="function_gap")
+    tuned = tune(e.replace(engine="numpy"))
+    assert math.isinf(tuned.steps) and "the error stays at" in tuned.shortfall
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "mu"), [("gd(lr=1)", 1e-7), ("gd(lr=1e-9)", 0.1), ("heavy_ball(lr=1, beta=0.99)", 1e-9)]
+)
+def test_a_slow_run_is_cut_and_has_no_floor(method, mu):
+    e = vr.Experiment(method, f"quadratic(n=1, d=2, mu={mu})", measure="distance", target=1e-3, engine="numpy")
+    assert math.isnan(tune(e).steps)
+
+
+# --- declared values ---
+
+
+class State(NamedTuple):
+    x: vr.Shared
+    u: vr.Shared
+
+
+def with_friction(name, declared=None, default=0.1):
+    hyper = NamedTuple("Hyper", [("gamma", float), (name, float)])
+    hyper.__new__.__defaults__, hyper._field_defaults = (default,), {name: default}
+
+    def step(s, w, h, t):
+        u = (1 - h[1]) * s.u + vr.mean(w, vr.grad(w, s.x))
+        return State(s.x - h.gamma * u, u)
+
+    method = vr.method(state=State, hyper=hyper, tuned={name: declared} if declared else None)(step)
+    return vr.Experiment(method, "quadratic(n=1, d=6, mu=0.001)", target=1e-3, measure="distance", engine="numpy")
+
+
+@pytest.mark.exhaustive(in_ci=["0.5-0.4"])
+@pytest.mark.parametrize(("high", "default"), [(0.5, 0.4), (0.5, 0), (0.99, 0.9), (1, 0), (0.2, 0.001)])
+def test_a_range_from_zero_is_searched(high, default):
+    """Polyak's values have the friction 0.12."""
+    polyak = tune(with_friction("a").replace(lr=3.7, a=0.12))
+    tuned = tune(with_friction("a", vr.Tunable("friction", 0, high), default))
+    assert tuned.steps <= 1.2 * polyak.steps < math.inf
+
+
+@pytest.mark.parametrize(
+    "declared", [*COMMON.values(), *(vr.Tunable("a", 0, high) for high in (1e-6, 5e-4, 0.5, 0.9999, 1, 300))], ids=repr
+)
+def test_a_scale_keeps_its_ends_and_tells_values_apart(declared):
+    scale = Coordinate(declared)
+    assert [scale.value_at(end) for end in scale.ends] == pytest.approx([declared.low, declared.high], rel=1e-9)
+    values = [scale.value_at(place) for place in np.linspace(*scale.ends, 12)]
+    assert values == sorted(set(values))
+    assert [scale.value_at(scale.of(value)) for value in values] == values
+
+
+@pytest.mark.exhaustive(in_ci=["delta"])
+@pytest.mark.parametrize("name", ["delta", "tau"])
+def test_a_value_is_tuned_whatever_it_is_called(name):
+    declared = vr.Tunable("friction", 0.01, 0.5)
+    usual, named = tune(with_friction("a", declared)), tune(with_friction(name, declared))
+    assert named.steps == usual.steps < math.inf
+    assert named.hyper == {"gamma": usual.hyper["gamma"], name: usual.hyper["a"]}
