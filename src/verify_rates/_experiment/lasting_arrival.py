@@ -46,8 +46,8 @@ def lasting_arrival(history: History, setup: Setup, name: str, measure: object, 
 
     def add_records(wanted: range, until: int) -> None:
         again = _means_by_step(repeated(setup, steps=until, measure=measure, every=wanted), name, period)
-        pairs = np.array([(mean, means[step]) for step, mean in again.items() if step in means])
-        if callable(measure) and not np.allclose(*pairs.T, rtol=SAME_RUNS, atol=0, equal_nan=True):
+        new, old = np.transpose([(mean, means[step]) for step, mean in again.items() if step in means])
+        if callable(measure) and not np.allclose(new, old, rtol=SAME_RUNS, atol=0, equal_nan=True):
             raise UsageError(f"the measure {name} gives other values than in the runs.")
         means.update(again | means)
 
