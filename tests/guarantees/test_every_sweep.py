@@ -20,6 +20,7 @@ from verify_rates._guarantees.sweep import caption, latex, rows, text
 from verify_rates._guarantees.sweep.names import name_rivals
 from verify_rates._guarantees.sweep.record import Tuned
 from verify_rates._guarantees.sweep.recording import records_of
+from verify_rates._guarantees.sweep.standings import group_by_case
 from verify_rates._plots.guarantees import errors
 
 pytestmark = pytest.mark.slow
@@ -31,6 +32,8 @@ FORMS = {
     "one method with two compressors": {"method": ["gd", "ef21(compressor=topk:2)", "ef21(compressor=sign)"]},
     "one method with two ratios": {"method": ["ef_sgd(delta=0.25)", "ef_sgd(delta=1)"]},
     "one method with two graphs": {"method": [("gossip_sgd", {"topology": name}) for name in ("ring", "complete")]},
+    "methods and graphs": {"method": ["gossip_sgd", "gradient_tracking"], "topology": ["ring", "complete"]},
+    "many latencies": {"method": METHODS[:2], "latency": "1ms:1s:12"},
     "methods that read alike": {"method": ["gd", "sgd", ("gd", {"seeds": 2})]},
     "named methods": {"method": {"+ momentum": "heavy_ball(beta=0.5)", "5 % of $1_a$": "gd"}},
     "compressors": {"method": ["ef_sgd"], "compressor": ["topk:1", "randk:2", "sign"]},
@@ -59,12 +62,12 @@ def random_cost(generator, has_network):
 def with_random_results(record, generator):
     cost, proved = (random_cost(generator, record.network) for _ in range(2))
     low, high = (Cost(*(value and value * share for value in cost)) for share in (0.9, 1.1))
+    cut_at = Cost(*[generator.choice([5, 500]) if math.isnan(cost.steps) else math.inf] * 4)
     values = record.checked.values if math.isfinite(cost.steps) else {}
     chosen = [name for name in values if name == "gamma"]
-    tuned = Tuned(record.compared_measure, values, chosen, cost, low, high, (), low, 8, True, False, False)
-    return replace(
-        record, tuned=tuned, checked=replace(record.checked, costs=record.checked.costs | {"proved": proved})
-    )
+    tuned = Tuned(record.compared_measure, values, chosen, cost, low, high, (), cut_at, 8, True, False, False)
+    checked = replace(record.checked, costs=record.checked.costs | {"proved": proved}, has_proofs=True)
+    return replace(record, tuned=tuned, checked=checked)
 
 
 def interrupted(answers, generator):
@@ -102,6 +105,7 @@ def test_every_sweep_can_be_written(form, seed, monkeypatch, tmp_path):
     table = answers.latex()
     for output in (str(answers), answers.details(), answers._repr_html_(), table, *captions):
         assert not re.search(r"\b(nan|inf|None)\b|at 0x", output), output
+    assert max(map(len, str(answers).splitlines())) <= 80 and answers._repr_html_().count("<table>") == 1
     assert all(one.latex().count("{") == one.latex().count("}") for one in captions)
     assert len(set(name_rivals(records).values())) == len({record.setting.name_of_rival for record in records})
     assert table.markdown.count("\n| ") >= len(name_rivals(records)) + 1
@@ -109,6 +113,22 @@ def test_every_sweep_can_be_written(form, seed, monkeypatch, tmp_path):
     in_file = csv.DictReader(answers.to_csv(tmp_path / "rows.csv").read_text().splitlines())
     in_json = json.loads(answers.to_json())["rows"]
     assert [row["setting"] for row in in_file] == [row["setting"] for row in in_json] == list(answers.to_frame().index)
+
+
+@pytest.mark.parametrize("seed", range(1, 4))
+@pytest.mark.parametrize("form", FORMS)
+def test_each_standing_follows_from_the_numbers_in_the_rows(form, seed, monkeypatch):
+    answers, records = make_sweep(FORMS[form], monkeypatch, seed=seed)
+    unit, frame = "seconds" if records[0].network else "rounds", answers.to_frame()
+    for race in group_by_case(records).values():
+        own = frame.loc[[record.setting.name for record in race]]
+        costs, standings = own[f"tuned_{unit}"], own["standing"]
+        assert (costs[standings == "tied"] <= 1.1 * costs.min()).all() and (standings == "tied").sum() != 1
+        assert not (costs[standings == "behind"] <= 1.1 * costs.min()).any()
+        if (standings == "first").any():
+            assert costs[standings == "first"].item() == costs.min() and (standings == "behind").sum() == len(race) - 1
+        if (standings != "unranked").any():
+            assert list(own["ratio_to_best"]) == pytest.approx(list(costs / costs.min()), nan_ok=True)
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])

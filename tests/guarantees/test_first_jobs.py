@@ -25,7 +25,9 @@ def test_the_rounds_of_federated_methods():
     checks = vr.guarantee(TASK, over={"method": ["fedavg(H=1)", "scaffold(H=3)", "scaffnew(p=0.5)"]}, prove=False)
     frame = checks.to_frame()
     assert list(frame["tuned_rounds"]) == list(frame["tuned_steps"] / [1, 3, 2])
-    assert all(f"{rounds:g} rounds" in checks._repr_html_() for rounds in frame["tuned_rounds"])
+    assert "<th>rounds</th>" in checks._repr_html_()
+    for name, rounds in zip(checks, frame["tuned_rounds"], strict=True):
+        assert re.search(rf"{re.escape(name.removeprefix('method='))}</td><td>{rounds:g}\b", checks._repr_html_())
 
 
 class State(NamedTuple):
@@ -50,7 +52,7 @@ def test_my_method_is_tuned_and_proved_beside_its_baseline():
     e = vr.Experiment(my_ef21m, "quadratic(n=2, sigma2=0.001)", compressor="topk:50%", target=0.01, engine="numpy")
     checks = vr.guarantee(e, over={"method": [my_ef21m, "sgd"]})
     assert checks.verdict == "passed" and np.isfinite(checks.to_frame()["proved_rounds"]).all()
-    assert "gradient weight eta" in str(checks) and "gradient weight" in checks.caption(of="plot_errors")
+    assert "gradient weight eta" in checks.details() and "gradient weight" in checks.caption(of="plot_errors")
 
 
 @pytest.mark.exhaustive

@@ -20,6 +20,7 @@ from verify_rates._experiment.runs import clock_of_runs
 from verify_rates._guarantees import run_rate
 from verify_rates._guarantees.sweep import caption, setting_caveats, stated_values
 from verify_rates._guarantees.sweep.task import Task
+from verify_rates._guarantees.sweep.text import ONLY_IN_DETAILS
 from verify_rates._plots import comparison
 from verify_rates.cli import main
 from verify_rates.solvers.method import Method
@@ -53,8 +54,10 @@ def test_without_a_network_the_order_is_by_communication(unproved):
     assert not {"gamma", "simulated_steps", "bound_H"} & set(frame)
     assert list(frame["tuned_rounds"]) == list(frame["tuned_steps"] / [1, 4, 1])
     assert list(frame["tuned_bits"]) == list(frame["tuned_rounds"] * [16 * 32, 16 * 32, 32 + 4])
-    assert words(unproved).startswith("In tuned runs, local_sgd(H=4) needs the fewest rounds")
-    assert f"{METHODS[np.argmin(frame['tuned_bits'])]} needs the fewest" in words(unproved)
+    for unit, opening in (("rounds", "In tuned runs, "), ("bits", "; ")):
+        first, second, _ = np.sort(costs := frame[f"tuned_{unit}"])
+        assert f"{opening}{METHODS[np.argmin(costs)]} needs {second / first:.1f} times fewer {unit}" in words(unproved)
+    assert list(frame["standing"]) == ["behind", "first", "behind"]
 
 
 def test_without_proofs_nothing_is_proved_and_nothing_passes(monkeypatch):
@@ -134,6 +137,7 @@ def outputs_of(answers, folder):
     return {
         "text": answers,
         "cell": answers._repr_html_(),
+        "details": answers.details(),
         "csv": answers.to_csv(folder / "rows.csv").read_text(),
         "json": answers.to_json(),
         "caption of the times": answers.caption("method"),
@@ -147,7 +151,8 @@ def test_each_kind_of_caveat_reaches_every_output(timed, tmp_path, monkeypatch):
     monkeypatch.setattr(setting_caveats, "find_in_task", lambda *_: planted)
     for name, output in outputs_of(timed, tmp_path).items():
         missing = {one.kind for one in planted if f"planted {one.kind} holds" not in words(output)}
-        assert missing == (caption.ALWAYS_STATED if "caption" in name else set())
+        in_short = ONLY_IN_DETAILS if name in ("text", "cell") else set()
+        assert missing == (caption.ALWAYS_STATED if "caption" in name else in_short)
         assert ("do this" in words(output)) != ("caption" in name)
 
 
@@ -165,7 +170,7 @@ def test_guarantee_compare_and_figures_have_the_same_caveats(tmp_path):
     ranking = [*outputs_of(checks, tmp_path).values(), raced, raced._repr_html_(), raced.caption()]
     others = [raced.to_json(), raced.to_csv(tmp_path / "c.csv").read_text(), raced.plot().get_supxlabel(), drawn.notes]
     for fact in ("but have equal weights", "12.5 % of the entries, and not with 1 %"):
-        assert [fact in words(output) for output in (*ranking, *others, checks[sparse])] == [True] * 15
+        assert [fact in words(output) for output in (*ranking, *others, checks[sparse])] == [True] * 16
         assert prose_in_latex(fact) in raced.latex()
     assert all("omentum alone may explain" in words(output) for output in ranking)
     assert "Data: clients.npz (120 samples of 4 clients, 8 features), split by client among 2 workers." in words(checks)
@@ -185,7 +190,7 @@ def test_a_caption_says_that_seconds_on_a_trace_are_means(tmp_path):
 def test_the_grid_of_learning_rates_makes_no_disagreement():
     network = {"latency": "50ms", "compute": "100ms", "size": "1MB"}
     e = vr.Experiment("delayed_sgd", "quadratic(L=0.39, mu=0.0039)", network=network, engine="numpy", target=1e-4)
-    assert "The proofs are too close to give an order" in words(vr.guarantee(e, over={"tau": [0, 1]}))
+    assert "The proofs are too close to give an order" in words(vr.guarantee(e, over={"tau": [0, 1]}).details())
 
 
 @pytest.mark.parametrize(
@@ -388,7 +393,7 @@ def test_a_caption_names_a_cold_start_and_each_tuned_value():
 def test_a_bound_that_passes_without_reaching_the_target_has_its_remedy():
     e = PLAIN.replace(problem="quadratic(n=2, sigma2=0.01)", steps=200)
     answers = vr.guarantee(e, over={"lr": [0.5]})
-    assert answers.verdict == "passed" and "no time" in words(answers)
+    assert answers.verdict == "passed" and words(answers).count(" none") == 1
     assert "smaller learning rate has a bound that reaches the target" in words(answers)
 
 

@@ -58,8 +58,12 @@ def format_cost(value: float, unit: str) -> str:
         return with_prefix(round_to_digits(value, 3), "bit") if value < 1e15 else f"{value:.3g} bit"
     if unit == "seconds":
         return f"{format_number(value)} s"
-    count = f"{value:,.0f}" if 100 <= value < 1e9 else format_number(value)  # coins give an expected number of rounds
-    return f"{count} {unit.removesuffix('s') if value == 1 else unit}"
+    return f"{format_count(value)} {unit.removesuffix('s') if value == 1 else unit}"
+
+
+def format_count(value: float) -> str:
+    """Coins give an expected number of rounds, which need not be whole."""
+    return f"{value:,.0f}" if 100 <= value < 1e9 else format_number(value)
 
 
 class Meter:

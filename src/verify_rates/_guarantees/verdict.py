@@ -67,6 +67,7 @@ class Finding(NamedTuple):
     sentence: str
     has_crossed: bool = False
     witness: dict[str, object] | None = None
+    is_loose: bool = False  # within the runs, the bound stays above their initial error
 
     @property
     def headline(self) -> str:
@@ -150,7 +151,7 @@ class BoundOnRuns:
         numbers = (
             f"its lowest value within these runs is {self.bound[lowest]:.3g}, against an initial error of {first:.3g}"
         )
-        return Finding(Verdict.INCONCLUSIVE, f"{subject} is too loose to test: {numbers}.")
+        return Finding(Verdict.INCONCLUSIVE, f"{subject} is too loose to test: {numbers}.", is_loose=True)
 
     @cached_property
     def _roughness(self) -> tuple[float, float]:

@@ -10,10 +10,11 @@ from verify_rates._experiment.costs import Cost
 from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.result import Guarantees
 from verify_rates._guarantees.sweep.names import Labels, list_formulas, name_place, prose_names
+from verify_rates._guarantees.sweep.overview import BIT_UNITS, count_thousands
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.remarks import name_of_rival
-from verify_rates._guarantees.sweep.winners import group_by_place, list_leaders, units_to_print
+from verify_rates._guarantees.sweep.standings import group_by_place, list_leaders, units_to_print
 from verify_rates.theory._typeset.result_table import (
     Cell,
     Row,
@@ -24,7 +25,6 @@ from verify_rates.theory._typeset.result_table import (
 )
 from verify_rates.theory._typeset.text import Latex
 
-BIT_UNITS = ("bits", "kbit", "Mbit", "Gbit", "Tbit")
 BOUNDS = ("proved", "claimed")
 INTERVAL = "interval"
 
@@ -38,9 +38,7 @@ class Column(NamedTuple):
     @property
     def thousands(self) -> int:
         """The power of 1000 in which its bits are written."""
-        costs = [(one.tuned.cost if one.tuned else one.checked.costs["simulated"]).bits for one in self.race]
-        least = min((bits for bits in costs if 1 <= bits < math.inf), default=1)
-        return min(int(math.log10(least) // 3), len(BIT_UNITS) - 1) if self.unit == "bits" else 0
+        return count_thousands([one.cost.bits for one in self.race]) if self.unit == "bits" else 0
 
     def write(self, cost: Cost) -> str:
         return format_entry(cost.of(self.unit) / 1000**self.thousands, is_count=self.unit in ("rounds", "steps"))

@@ -6,17 +6,23 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 import numpy as np
 
+from verify_rates._experiment.times import format_target, name_error
 from verify_rates._experiment.varied_values import AMOUNTS, format_amount
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
 from verify_rates._support.folders import without_folders
-from verify_rates._support.lists import counted
+from verify_rates._support.lists import counted, either
 from verify_rates.errors import UsageError
 from verify_rates.theory._typeset.captions import equation, label_as_prose
 from verify_rates.theory._typeset.label_formulas import find_formulas
 
 Labels = Sequence[str] | Mapping[str, str] | None
 SPLITS = {"iid": "IID data", "label": "non-IID data", "dirichlet": "Dirichlet split"}
+
+
+def name_goal(records: Sequence[Record]) -> str:
+    amounts = (format_target(one.target) for one in records)
+    return f"{either(amounts)} of the initial {either(name_error(one.measure) for one in records)}"
 
 
 def name_rivals(records: Sequence[Record]) -> dict[str, str]:

@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
-from verify_rates._experiment.caveats import Caveat
+from verify_rates._experiment.caveats import Caveat, Kind
 from verify_rates._experiment.costs import Cost
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.sweep.task import Task
@@ -126,6 +126,14 @@ class Record:
     def measure(self) -> str:
         """The error to which its leading time refers."""
         return self.tuned.measure if self.tuned and self.tuned.were_run else self.checked.measure
+
+    @property
+    def cost(self) -> Cost:
+        """That of its tuned runs, or else of those that test the bound."""
+        return self.tuned.cost if self.tuned and self.was_tuned else self.checked.costs["simulated"]
+
+    def has(self, kind: Kind) -> bool:
+        return any(caveat.kind is kind for caveat in self.caveats)
 
     @property
     def has_local_steps(self) -> bool:

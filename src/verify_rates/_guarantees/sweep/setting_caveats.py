@@ -24,8 +24,8 @@ from verify_rates._guarantees.report import (
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.messages import typed_delta
 from verify_rates._guarantees.sweep.record import Record, Tuned
+from verify_rates._guarantees.sweep.standings import group_by_place, list_leaders_by_momentum
 from verify_rates._guarantees.sweep.task import differ_only_by_shifts
-from verify_rates._guarantees.sweep.winners import group_by_place, list_leaders_by_momentum
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._support.lists import join_with_and
@@ -45,6 +45,8 @@ SHARED_HESSIAN = Caveat(
     "; the problem's option common=false avoids that, if d > 2 and mu < L",
     is_warning=True,
 )
+TOO_SHORT = Caveat(Kind.BOUND, "the runs are too short to test the bound")
+TOO_LOOSE = Caveat(Kind.BOUND, "the bound is too loose to test")
 GIVEN_RATE = Caveat(Kind.GIVEN_RATE, "it keeps its given learning rate, while others are tuned", is_warning=True)
 
 
@@ -113,6 +115,9 @@ def _keeps_own_models(answer: Guarantee) -> bool:
 
 
 def _find_in_bound(answer: Guarantee, shown: Timing, tuned: Tuned | None) -> Iterator[Caveat]:
+    """The first one gives the reason, and is the only one in a short answer."""
+    if answer._finding.is_loose and not answer.claim:
+        yield TOO_SHORT if math.isfinite(shown.steps["proved"]) else TOO_LOOSE
     sentences = []
     is_plain = answer.history.settings["dtype"] == "float64" and not (answer.claim or answer._finding.has_crossed)
     if answer.verdict is not Verdict.PASSED or not is_plain:

@@ -1,4 +1,4 @@
-"""The tables of a sweep as text.  Each learning rate stands before the costs that it gives."""
+"""The tables of a sweep's details.  Each learning rate stands before the costs that it gives."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from verify_rates._experiment.costs import Cost, format_cost
 from verify_rates._experiment.record import LEARNING_RATES
 from verify_rates._experiment.times import describe_goal, name_error
 from verify_rates._guarantees.grid import short_name
-from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record, Values, has_only_given_rates
-from verify_rates._guarantees.sweep.winners import WITHOUT_NETWORK
+from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record, Tuned, Values, has_only_given_rates
+from verify_rates._guarantees.sweep.standings import WITHOUT_NETWORK
 from verify_rates._guarantees.timing import KINDS
 from verify_rates._support.screen import Table
 from verify_rates.solvers._hyper.open_values import title_of
@@ -95,7 +95,10 @@ class _Layout:
 
         cells, checked, is_checked = [label], record.checked, _shows_checked_runs(record)
         if self.is_tuned and record.tuned:
-            cells += [_write_value(record.tuned.values, value), write(record.tuned.cost)]
+            cells += [
+                _write_value(record.tuned.values, value),
+                write(record.tuned.cost) + _write_interval(record.tuned, unit),
+            ]
         if self.kinds:
             cells.append(_write_value(checked.values, value) if is_checked else "")
         for kind in self.kinds:
@@ -115,6 +118,13 @@ def _list_chosen_values(record: Record) -> list[str]:
         if name not in (*LEARNING_RATES, *record.given)
         and (value != defaults.get(name) or (record.tuned and name in record.tuned.chosen))
     ]
+
+
+def _write_interval(tuned: Tuned, unit: str) -> str:
+    if not (unit and tuned.has_interval and math.isfinite(tuned.low.of(unit))):
+        return ""
+    low, high = tuned.low.of(unit), tuned.high.of(unit)
+    return f" ({format_cost(low, unit)} {f'to {format_cost(high, unit)}' if math.isfinite(high) else 'or more'})"
 
 
 def _write_value(values: Values, name: str) -> str:

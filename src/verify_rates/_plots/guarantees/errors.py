@@ -25,7 +25,7 @@ from verify_rates._guarantees.sweep.names import name_place, name_rivals, read_l
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.remarks import name_of_rival
-from verify_rates._guarantees.sweep.rows import as_plain_row
+from verify_rates._guarantees.sweep.rows import as_plain_rows
 from verify_rates._plots import canvas, venue_styles
 from verify_rates._plots.curves.colours import COLOURS, GREY
 from verify_rates._plots.curves.panel import HIGHEST, Curve, draw_curves, label_target, scale_costs
@@ -127,7 +127,7 @@ def errors_figure(
         _draw_legend(grid[0], [*(entries[typed] for typed in labels), *of_bounds])
         canvas.set_caption(figure, caption_of_errors(answers, records, units, style.get("labels"), bounds=bounds))
         with canvas.restyled(_remaining_style(names, labels)):
-            canvas.save(figure, path, {"rows": list(map(as_plain_row, records))}, list(labels.values()))
+            canvas.save(figure, path, {"rows": as_plain_rows(records)}, list(labels.values()))
     return figure
 
 

@@ -1,0 +1,160 @@
+"""The one table of a sweep's short answer.
+
+Rivals are its rows, and networks, graphs or tasks its columns.  Two varied quantities of the rivals give a grid.  The
+proved costs stand beside those of the runs if there is one column, and otherwise under them.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from verify_rates._experiment.costs import format_count
+from verify_rates._experiment.times import name_error
+from verify_rates._guarantees.grid import short_name
+from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record
+from verify_rates._guarantees.sweep.remarks import say_once
+from verify_rates._guarantees.sweep.standings import Rank, Standing, case_of, find_standings, units_to_print
+from verify_rates._pricing.number_formats import format_number, format_ratio
+from verify_rates._support.screen import Table
+
+BIT_UNITS = ("bits", "kbit", "Mbit", "Gbit", "Tbit")
+MARKS = {Rank.FIRST: "*", Rank.TIED: "=", Rank.UNDECIDED: "?"}
+MEANINGS = {Rank.FIRST: "first", Rank.TIED: "tied, within 10 %", Rank.UNDECIDED: "undecided"}
+INDENT = "  "
+
+
+class Overview(NamedTuple):
+    """The first ``labels`` columns of the table name its rows."""
+
+    table: Table
+    labels: int
+    notes: Sequence[str]
+
+
+class _Block(NamedTuple):
+    """One quantity, with a cell for each setting's name."""
+
+    title: str
+    cells: Mapping[str, str]
+
+
+def make_overview(records: Sequence[Record]) -> Overview:
+    across = _choose_across(records[0])
+    standings = {unit: find_standings(records, unit) for unit in units_to_print(records)}
+    blocks = [*_blocks_of_runs(records, standings), *_blocks_of_bounds(records, list(standings))]
+    notes = [*_explain_marks([one for own in standings.values() for one in own.values()]), *_name_errors(records)]
+    if across:
+        return Overview(_stacked(records, blocks, across), 2, notes)
+    rows = [[INDENT + _name_row(one), *(block.cells[one.setting.name] for block in blocks)] for one in records]
+    return Overview(Table(["", *(block.title for block in blocks)], rows), 1, notes)
+
+
+def _choose_across(record: Record) -> list[str]:
+    """Name the varied quantities whose values get a column each."""
+    of_case = [name for name, _ in case_of(record)]
+    of_rivals = [name for name in record.setting.labels if name not in of_case]
+    if len(of_rivals) != 2 or of_case:
+        return of_case
+    return [name for name in of_rivals if name != "method"][-1:]
+
+
+def _name_row(record: Record, across: Sequence[str] = ()) -> str:
+    labels = [label for name, label in record.setting.labels.items() if name not in across]
+    return short_name(" ".join(labels)) or record.setting.experiment._method.name
+
+
+def _stacked(records: Sequence[Record], blocks: Sequence[_Block], across: Sequence[str]) -> Table:
+    """After an interrupt, some cells are missing."""
+    by_row: dict[str, dict[tuple[str, ...], str]] = {}
+    for record in records:
+        column = tuple(map(record.setting.typed, across))
+        by_row.setdefault(_name_row(record, across), {})[column] = record.setting.name
+    columns = list(dict.fromkeys(column for names in by_row.values() for column in names))
+
+    rows = [["", name, *(column[index] for column in columns)] for index, name in enumerate(across)]
+    for block in blocks:
+        for number, (label, names) in enumerate(by_row.items()):
+            cells = [block.cells[names[column]] if column in names else "" for column in columns]
+            rows.append(["" if number else INDENT + block.title, label, *cells])
+    return Table(rows[0], rows[1:])
+
+
+def count_thousands(bits: Sequence[float]) -> int:
+    """Return the power of 1000 in which these bits are written."""
+    least = min((one for one in bits if 1 <= one < math.inf), default=1)
+    return min(int(math.log10(least) // 3), len(BIT_UNITS) - 1)
+
+
+def _blocks_of_runs(records: Sequence[Record], standings: Mapping[str, Mapping[str, Standing]]) -> Iterator[_Block]:
+    """On one network, the steps show what a method pays for its shorter step."""
+    has_one_network = "seconds" in standings and not records[0].setting.of_network
+    is_tuned = any(record.was_tuned for record in records)
+    for unit in [*standings, "steps"] if has_one_network else standings:
+        thousands = count_thousands([record.cost.bits for record in records]) if unit == "bits" else 0
+        cells = {}
+        for record in records:
+            standing = standings.get(unit, {}).get(record.setting.name, Standing())
+            text = _write_runs(record, unit, 1000**thousands) if record.was_tuned == is_tuned else "no time"
+            cells[record.setting.name] = text + _mark(standing)
+        yield _Block(BIT_UNITS[thousands] if unit == "bits" else unit, cells)
+
+
+def _write_runs(record: Record, unit: str, scale: int) -> str:
+    cost, tuned = record.cost, record.tuned
+    if math.isfinite(cost.steps):
+        return _write(cost.of(unit) / scale, unit)
+    if not (tuned and tuned.were_run):
+        return "diverges" if record.checked.diverges else f"over {record.checked.steps:,} steps"
+    cut_at = tuned.cut_at.of(unit)
+    return f"over {_write(cut_at / scale, unit)}" if 0 < cut_at < math.inf else "no time"
+
+
+def _write(value: float, unit: str) -> str:
+    return format_count(value) if unit in ("rounds", "steps") else format_number(value)
+
+
+def _mark(standing: Standing) -> str:
+    mark = MARKS.get(standing.rank, "")
+    return f" ({format_ratio(standing.ratio)}{mark})" if _shows_ratio(standing) else mark
+
+
+def _shows_ratio(standing: Standing) -> bool:
+    return standing.rank is not Rank.TIED and 1 < standing.ratio < math.inf
+
+
+def _explain_marks(standings: Sequence[Standing]) -> list[str]:
+    ranks = {standing.rank for standing in standings}
+    parts = [f"{mark} {MEANINGS[rank]}" for rank, mark in MARKS.items() if rank in ranks]
+    parts += ["( ) ratio to the best"] if any(map(_shows_ratio, standings)) else []
+    return ["; ".join(parts)] if parts else []
+
+
+def _blocks_of_bounds(records: Sequence[Record], units: Sequence[str]) -> Iterator[_Block]:
+    """They have the leading unit alone; the details have the others."""
+    unit = units[0]
+    for kind in ("proved", "claimed"):
+        costs = {one.setting.name: one.checked.costs[kind].of(unit) for one in records if kind in one.checked.costs}
+        if costs and records[0].checked.has_proofs:
+            texts = {name: _write(cost, unit) if math.isfinite(cost) else "none" for name, cost in costs.items()}
+            cells = {one.setting.name: texts.get(one.setting.name, "") for one in records}
+            yield _Block(kind if len(units) == 1 else f"{kind} {unit}", cells)
+
+
+def _name_errors(records: Sequence[Record]) -> list[str]:
+    """Say which numbers are not about the title's error of the last iterate."""
+    is_tuned = any(record.was_tuned for record in records)
+    shown = [record for record in records if math.isfinite(record.checked.costs["proved"].steps) or not is_tuned]
+
+    def of_bound(record: Record) -> list[str]:
+        checked = record.checked
+        parts = [] if checked.measure == record.measure else [name_error(checked.measure)]
+        parts += [] if checked.take == LAST_ITERATE else [checked.take]
+        return [f"the {'proved ' if is_tuned else ''}costs refer to the {', in the '.join(parts)}"] if parts else []
+
+    def of_runs(record: Record) -> list[str]:
+        return [f"the error is the {name_error(record.measure)}"]
+
+    is_mixed = len({record.measure for record in records}) > 1 and "measure" not in records[0].setting.labels
+    return [*(say_once(records, of_runs) if is_mixed else ()), *say_once(shown, of_bound)]

@@ -1,0 +1,123 @@
+"""A sweep prints one headline, the verdict and one table.  The costs are set by hand, so nothing is tuned or proved."""
+
+import math
+from dataclasses import replace
+
+import pytest
+
+import verify_rates as vr
+from verify_rates._experiment.caveats import Caveat, Kind
+from verify_rates._experiment.costs import Cost
+from verify_rates._guarantees.sweep import rows, text
+from verify_rates._guarantees.sweep.record import Tuned
+from verify_rates._guarantees.sweep.recording import records_of
+
+pytestmark = pytest.mark.slow
+PLAIN = vr.Experiment("gd(lr=0.1)", "quadratic(n=2, d=8)", steps=4, engine="numpy")
+TIMED = PLAIN.replace(network={"latency": 1})
+TWO = {"method": {"a": "gd", "b": "sgd"}}
+
+
+def cost_of(steps):
+    return Cost(steps, steps, 1000 * steps, steps)
+
+
+def with_costs(record, steps, proved):
+    """The ``steps`` are a number, or that with the lower end of its interval and the step at which runs were cut."""
+    steps, low, cut_at = steps if isinstance(steps, tuple) else (steps, steps, math.inf)
+    costs = map(cost_of, (steps, low, steps))
+    tuned = Tuned(record.measure, record.checked.values, ["gamma"], *costs, (), cost_of(cut_at), 8, True, False, False)
+    checked = replace(record.checked, costs=record.checked.costs | {"proved": cost_of(proved)}, has_proofs=True)
+    return replace(record, tuned=tuned, checked=checked if proved else record.checked, caveats=[])
+
+
+@pytest.fixture
+def make_sweep(monkeypatch):
+    def make(experiment, over, steps, proved=None, caveats=()):
+        answers = vr.guarantee(experiment, over=over, prove=False, tune=False, jobs=1)
+        given = zip(records_of(answers), steps, proved or [0] * len(steps), strict=True)
+        records = [replace(with_costs(*one), caveats=caveats) for one in given]
+        for module in (rows, text):
+            monkeypatch.setattr(module, "records_of", lambda _: records)
+        return answers
+
+    return make
+
+
+def lines_of(text):
+    return [" ".join(line.split()) for line in str(text).splitlines()]
+
+
+@pytest.mark.parametrize(
+    ("second", "headline", "cells", "standings"),
+    [
+        (20, "a is 2.0 times faster", ("10*", "20 (2.0)"), ["first", "behind"]),
+        (10.5, "a and b tie", ("10=", "10.5="), ["tied", "tied"]),
+        ((13, 9, math.inf), "the seeds do not decide between a and b", ("10?", "13 (1.3?)"), ["undecided"] * 2),
+        ((math.nan, math.nan, 5), "the first place is open between a and b", ("10?", "over 5?"), ["undecided"] * 2),
+        ((math.nan, math.nan, 50), "a is the fastest", ("10*", "over 50"), ["first", "behind"]),
+        (math.inf, "a is the fastest", ("10*", "no time"), ["first", "behind"]),
+    ],
+)
+def test_only_a_clear_lead_wins(second, headline, cells, standings, make_sweep):
+    answers = make_sweep(TIMED, TWO, [10, second])
+    lines = lines_of(answers)
+    assert lines[0] == f"In tuned runs, {headline}."
+    assert lines[5].startswith(f"a {cells[0]} ") and lines[6].startswith(f"b {cells[1]} ")
+    assert list(answers.to_frame()["standing"]) == standings and list(answers.to_frame()["label"]) == ["a", "b"]
+
+
+def test_after_a_tie_the_headline_says_how_far_the_last_is_behind(make_sweep):
+    over = {"method": {"a": "gd", "b": "sgd", "c": "local_sgd(H=1)"}}
+    lines = lines_of(make_sweep(PLAIN, over, [752, 769, 2018], [8700, 8600, math.inf]))
+    assert lines[0] == "In tuned runs, a and b tie in rounds; c needs 2.7 times as many."
+    assert lines[4:] == [
+        "rounds kbit proved rounds",
+        "a 752= 752= 8,700",
+        "b 769= 769= 8,600",
+        "c 2,018 (2.7) 2020 (2.7) none",
+        "= tied, within 10 %; ( ) ratio to the best",
+    ]
+
+
+def test_methods_are_compared_on_each_graph(make_sweep):
+    over = {"method": {"a": "gossip_sgd", "b": "gradient_tracking"}, "topology": ["ring", "complete"]}
+    lines = lines_of(make_sweep(PLAIN, over, [5925, 234, 280, 80]))
+    assert lines[0] == "In tuned runs, b needs 2.9 to 21 times fewer rounds."
+    assert lines[4:7] == ["topology ring complete", "rounds a 5,925 (21) 234 (2.9)", "b 280* 80*"]
+
+
+def test_two_hyper_parameters_give_a_grid_for_the_runs_and_for_the_bound(make_sweep):
+    e = PLAIN.replace(method="dd_ef_sgd", compressor="topk:25%")
+    lines = lines_of(make_sweep(e, {"tau": [0, 4], "delta": [1, 0.25]}, [50, 52, 100, 100], [200, 900, 300, 1000]))
+    lines = lines[lines.index("To 10 % of the initial function gap:") :]
+    assert lines[1:4] == ["delta 1 0.25", "rounds tau=0 50= 52=", "tau=4 100 (2.0) 100 (2.0)"]
+    assert lines[6:8] == ["proved rounds tau=0 200 900", "tau=4 300 1,000"]
+
+
+def test_a_wide_table_is_folded_without_losing_a_cell(make_sweep):
+    answers = make_sweep(TIMED, {**TWO, "latency": "1ms:1s:12"}, [*range(100, 112), *range(300, 312)])
+    cells = str(answers).replace("*", " ").split()
+    assert max(map(len, str(answers).splitlines())) <= 80
+    assert all(cells.count(str(steps)) == 1 for steps in (*range(101, 112), *range(300, 312)))
+
+
+def test_among_tied_runs_the_details_name_the_best_bound(make_sweep):
+    answers = make_sweep(TIMED, TWO, [10, (10, 9, math.inf)], [900, 30])
+    details = " ".join(lines_of(answers.details()))
+    assert "only up to ties. The best bound is that of b" in details and "10 steps (9 steps to 10 steps)" in details
+
+
+def test_of_the_remarks_on_a_bound_only_the_reason_is_in_the_short_answer(make_sweep):
+    caveats = [Caveat(Kind.BOUND, "no bound: the reason"), Caveat(Kind.BOUND, "a remark")]
+    answers = make_sweep(PLAIN, TWO, [10, 20], caveats=caveats)
+    assert "No bound: the reason." in str(answers) and "A remark." not in str(answers)
+    assert "A remark." in answers.details()
+
+
+@pytest.mark.parametrize(("sigma2", "is_short"), [(1e-6, True), (1e3, False)])
+def test_only_a_bound_that_reaches_the_target_later_makes_the_runs_too_short(sigma2, is_short):
+    e = vr.Experiment("delayed_sgd(tau=2)", f"quadratic(n=2, sigma2={sigma2})", steps=3, measure="distance")
+    printed = str(vr.guarantee(e, over={"lr": [0.05]}))
+    assert printed.startswith("Inconclusive: the runs are too short to test these bounds.") == is_short
+    assert ("The bound is too loose to test." in printed) != is_short
