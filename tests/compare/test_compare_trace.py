@@ -73,8 +73,8 @@ def test_the_ratio_of_the_rule_is_not_that_of_the_small_problem(d):
     result = vr.compare("deco_static", latency="150ms", bandwidth="1Mbit/s", **asked)
     (point,) = result.studies[0].points
     assert point.rule_settings == {"tau": 3, "delta": pytest.approx(100_000 / 48 / 50_000, abs=1e-4)}
-    assert "is tau = 3 and delta = 0.0416. We wrote its rule from memory" in in_a_line(result)
-    assert f"Its runs use tau = 3 and delta = {1 / d:g}, since they keep whole entries" in in_a_line(result)
+    assert "is tau = 3 and delta = 0.0416, by a rule from memory" in in_a_line(result)
+    assert f"Its runs use tau = 3 and delta = {1 / d:g}, to keep whole entries" in in_a_line(result)
     assert result.to_frame()["rule_delta"].iloc[0] == point.rule_settings["delta"]
 
 

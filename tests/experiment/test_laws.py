@@ -80,7 +80,7 @@ def test_other_links_need_no_new_run_or_proof(monkeypatch):
     axes = answers.plot(x="latency").axes[0]
     assert [line.get_linestyle() for line in axes.lines] == ["-", "--"] * 2
     assert axes.lines[3].get_ydata() == pytest.approx(expected[3:]) and "400 Mbit/s" in answers.caption()
-    assert answers._repr_html_().count("<tr>") == 9
+    assert answers._repr_html_().count("<tr>") == 5  # the latencies, and two rates with their runs and their bounds
 
 
 def test_a_theorem_chooses_again_what_was_chosen_but_keeps_a_users_rate():

@@ -27,7 +27,7 @@ def test_a_claim_is_timed_beyond_the_runs_in_every_output(experiment):
     assert list(answers.to_frame()["claimed_seconds"]) == seconds
     assert answers.plot(x="latency").axes[0].lines[2].get_ydata() == seconds
     assert [run["guarantee"]["seconds_to_target"]["claimed"] for run in answers.to_dict()["runs"].values()] == seconds
-    assert "114 steps\n" in str(answers) and "342 s\n" in str(answers)
+    assert "114 steps\n" in answers.details() and "claimed gd 342 570" in " ".join(str(answers).split())
     assert answers["latency=1s"].time_to("1%")["claimed_steps"] == 228
 
 

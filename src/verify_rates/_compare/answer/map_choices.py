@@ -57,9 +57,9 @@ def _is_rounded(point: Point) -> bool:
 
 
 def explain_choices(result: Map) -> str:
-    rule = f" {RULE} keeps your batch, and we wrote it from memory." if result.by_rule else ""
+    rule = f" {RULE} (from memory) keeps your batch." if result.by_rule else ""
     points = [point for study in result.by_rule for point in study.points if point.rule_settings]
     if any(map(_is_rounded, points)):
         own = describe_choices([point.rule_settings for point in points])
-        rule += f" It chooses {own}, but the runs keep whole entries of the problem."
+        rule += f" It chooses {own}, but the runs keep whole entries."
     return f"The batches a step are those of the runs; a prediction or a bound chooses its own.{rule}"
