@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 import importlib
-import logging
 import math
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -99,7 +98,8 @@ class Guarantee(Told):
     _memory: dict[object, object] = field(default_factory=dict, compare=False)  # of ``Timing``, for all networks
     _lacks_asked_records: bool = False
     _has_proofs: bool = True  # False if the user has left them out
-    _missing: MissingBound | None = None  # the facts of ``why``, if the search has found no bound at all
+    # The facts of ``why``, if the search has found no bound at all.  The released arguments keep their places.
+    _missing: MissingBound | None = field(default=None, kw_only=True)
     _probe: Probe | None = None  # the stored ``rate`` and ``bound`` are then rough
     _refines: bool = False  # is set last, since ``replace`` reads every field
 
@@ -318,21 +318,6 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
     def _finish_tunings(self) -> list[TunedRuns]:
         return [one._tuning.runs for one in self.values() if one._tuning]
 
-    def _as_far_as_tuned(self) -> Guarantees:
-        """Return a copy whose unfinished tunings count as interrupted."""
-        return self._with_tunings({name: one._tuning.ended_now() for name, one in self.items() if one._tuning})
-
-    def _draw(self, draw: Callable[[Guarantees], Figure], path: str | Path | None) -> Figure:
-        """After Ctrl-C in the tuning, draw what is finished, unless that would replace a file."""
-        try:
-            return draw(self)
-        except KeyboardInterrupt:
-            are_finished = [one._tuning.is_finished for one in self.values() if one._tuning]
-            if all(are_finished) or not any(are_finished) or (path and Path(path).expanduser().exists()):
-                raise
-        logging.getLogger("verify_rates").warning("Interrupted, so the figure lacks some of the tuned runs.")
-        return draw(self._as_far_as_tuned())
-
     def _with_tunings(self, tunings: Mapping[str, PendingTuning]) -> Guarantees:
         answers, shown = (
             {name: one._with_tuning(tunings.get(name)) for name, one in group.items()}
@@ -348,7 +333,7 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         under the bounds; ``plot_errors`` has the tuned ones.
         ``caption=False`` leaves the caption out, and so does a given ``ax``.
         """
-        return self._draw(lambda answers: views.figure(answers, path, x=x, style=style), path)
+        return views.figure(self, path, x=x, style=style)
 
     def plot_errors(
         self,
@@ -365,8 +350,7 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         network, and otherwise rounds and bits.  A setting whose learning rate you have given is drawn at that rate.
         ``bounds=True`` adds the proved bounds that are on the same error, and ``xscale`` is "linear" or "log".
         """
-        options: dict = {"x": x, "bounds": bool(bounds), "xscale": xscale, "style": style}
-        return self._draw(lambda answers: views._drawn_by("_ERRORS", answers, path, **options), path)
+        return views._drawn_by("_ERRORS", self, path, x=x, bounds=bool(bounds), xscale=xscale, style=style)
 
     def latex(self, *, labels: Sequence[str] | Mapping[str, str] | None = None) -> Latex:
         """A bare table of the tuned and the proved costs, which fits one column and needs no package."""
