@@ -15,11 +15,11 @@ PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3 python; do \
 	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
 PROCESSES ?= 2
 # Each process takes a stretch of neighbouring tests, which share their costly fixtures.
-PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips
+PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips --work-limits
 
 STEPS := theorems verdicts proofs comparisons complexities limits tables timings docs gallery figures notebooks reference stub
 
-.PHONY: install demo lean verify test test-main test-newest audit exhaustive lint types imports $(STEPS) release-tests release-check site clean
+.PHONY: install demo lean verify test test-all test-main test-newest audit exhaustive lint types imports $(STEPS) release-tests release-check site clean
 
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
@@ -40,7 +40,11 @@ verify: $(VENV)/.installed
 test: PROCESSES = 0
 test: MARKS = not slow
 test: $(VENV)/.installed-test
-	$(PYTEST) -m "$(MARKS)"
+	$(PYTEST) -m "$(MARKS)" $(if $(SHARE),--share=$(SHARE))
+
+# All that CI ever runs: the quick tests, and all six shares of the slow ones.
+test-all: $(VENV)/.installed-dev lean
+	$(PYTEST) -m "not audit and not exhaustive"
 
 # The layers of the main job, with their slow cases.  A change below them needs .ci/run.
 MAIN_JOB := guarantees compare experiment plots pages cli work website

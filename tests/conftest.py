@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import gc
 import os
+from pathlib import Path
 
 import listed_skips
 import marks
 import pytest
+import shares
+import work_limits
 
 for _name in ("OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS", "MKL_NUM_THREADS"):
     os.environ.setdefault(_name, "1")
@@ -24,18 +27,24 @@ WITH_LARGE_LIBRARIES = ("test_cluster.py", "test_conformance.py", "test_real_cod
 def pytest_addoption(parser):
     parser.addoption("--listed-skips", action="store_true", help="fail a skip whose reason is not listed")
     parser.addoption("--release", metavar="VERSION", help="keep only the exhaustive cases that this release runs")
+    parser.addoption("--share", default="all", help="of the slow tests that take turns: 1 to 6, next or all")
+    parser.addoption("--work-limits", action="store_true", help="fail a test that does too much work for its mark")
 
 
 def pytest_configure(config):
     config.pluginmanager.register(marks)
     if config.getoption("--listed-skips"):
         config.pluginmanager.register(listed_skips)
+    if config.getoption("--work-limits"):
+        config.pluginmanager.register(work_limits)
+    if (share := config.getoption("--share")) != "all":
+        config.pluginmanager.register(shares.Share(share, Path(__file__).parent))
 
 
 def pytest_ignore_collect(collection_path, config):
-    if collection_path.name in WITH_LARGE_LIBRARIES and config.getoption("markexpr") == "not slow":
-        return True
-    return None
+    if config.getoption("markexpr") != "not slow":
+        return None
+    return True if collection_path.name in WITH_LARGE_LIBRARIES or shares.has_no_quick_test(collection_path) else None
 
 
 @pytest.hookimpl(wrapper=True)

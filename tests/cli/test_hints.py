@@ -196,6 +196,7 @@ def test_an_answer_in_the_place_of_a_method(name):
         getattr(vr, name)(answer)
 
 
+@pytest.mark.slow
 def test_a_missing_formula_names_a_next_step():
     arguments = "rate gd gamma=0.5 --mu 0.1 --sigma2 1 --workers 2 --formula --formula-seconds 0.0001"
     done = CliRunner().invoke(main, arguments.split())

@@ -134,6 +134,7 @@ def test_a_sweep_names_its_stage_and_its_setting(quick, monkeypatch):
     assert stages.items() >= {"checking tau=0, 1 of 2": 0, "tuning tau=1, 2 of 2": 0.5}.items()
 
 
+@pytest.mark.slow
 def test_a_finished_run_does_not_silence_later_work():
     with shown("guarantee"), progress.stage("tuning co2", 1, 4):
         simulate("gd", "quadratic", {"gamma": 0.1}, steps=2, progress=progress.running)

@@ -42,6 +42,7 @@ def test_versions_that_break_are_excluded():
     assert "1.13.3" not in allowed["sympy"] and "2.0.2" not in allowed["numpy"]
 
 
+@pytest.mark.slow
 def test_a_system_without_processor_affinity(monkeypatch):
     monkeypatch.delattr(os, "sched_getaffinity", raising=False)
     assert vr.simulate("gd", "quadratic", {"gamma": 0.1}, steps=2, engine="numba").steps[-1] == 2

@@ -42,6 +42,7 @@ def test_the_independent_checker_accepts_the_weights_and_the_bound(name):
     assert certificate_of(replace(answer(name), proof=short(name).proof, **bound))["bound"]["factor"] == str(factor)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", CASES)
 def test_it_is_short_and_gives_up_no_more_than_it_says(name):
     before, after = answer(name).proof, short(name).proof

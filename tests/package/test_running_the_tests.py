@@ -1,4 +1,4 @@
-"""The options with which the Makefile runs these tests: marks and listed skips."""
+"""The options with which the Makefile runs these tests: marks, shares, limits of work and listed skips."""
 
 import re
 from pathlib import Path
@@ -6,6 +6,7 @@ from types import SimpleNamespace
 
 import marks as plugin
 import pytest
+import shares
 
 TESTS = Path(__file__).parents[1]
 pytestmark = pytest.mark.slow
@@ -15,7 +16,7 @@ pytestmark = pytest.mark.slow
 def run(pytester):
     pytester.makeconftest((TESTS / "conftest.py").read_text())
     folder = (TESTS / "support").as_posix()
-    pytester.makeini(f"[pytest]\npythonpath = {folder}\nmarkers =\n slow\n exhaustive\n audit\n thinned")
+    pytester.makeini(f"[pytest]\npythonpath = {folder}\nmarkers =\n slow\n exhaustive\n audit\n thinned\n in_turns")
     return lambda *options: pytester.runpytest_subprocess("-p", "no:verify_rates", *options)
 
 
@@ -70,6 +71,84 @@ def test_the_checker_soundness_and_the_releases_never_leave_ci():
     files = [*TESTS.glob("proofs_check/*.py"), *TESTS.glob("soundness/*.py"), *TESTS.glob("package/test_released*.py")]
     marked = {file.name for file in files if re.search(r"mark\.(audit|exhaustive)", file.read_text(encoding="utf-8"))}
     assert marked == {"test_lean.py", "test_lean_library.py"}
+
+
+CASES = """
+import pytest
+
+def test_quick(): pass
+
+@pytest.mark.slow
+def test_slow(): pass
+
+@pytest.mark.slow
+@pytest.mark.in_turns
+def test_in_turns(): pass
+
+@pytest.mark.exhaustive(in_ci=["0"])
+@pytest.mark.parametrize("k", range(2))
+def test_sweep(k): pass
+"""
+
+
+def cases_in(run, share):
+    listed = run("-m", "not audit and not exhaustive", f"--share={share}", "--collect-only", "-q").stdout.lines
+    return {line for line in listed if "::" in line}
+
+
+def test_the_six_shares_together_hold_every_slow_case(pytester, run):
+    files = {f"theory/test_{k}": CASES for k in range(12)} | {"soundness/test_guard": CASES}
+    files |= {f"theory/test_slow_{k}": f"{CASES}\npytestmark = pytest.mark.slow" for k in range(6)}
+    pytester.makepyfile(**files)
+    everything, by_share = cases_in(run, "all"), [cases_in(run, share) for share in range(1, 7)]
+    assert len(everything) == 4 * len(files) and set.union(*by_share) == everything
+    always = {f"theory/test_{k}.py::test_quick" for k in range(12)}
+    always |= {f"soundness/test_guard.py::test_{name}" for name in ("quick", "slow", "sweep[0]")}
+    assert set.intersection(*by_share) == always
+    assert sum(len(cases - always) for cases in by_share) == len(everything - always)
+
+
+def test_every_file_of_ours_has_a_share_and_the_guards_always_run():
+    files = [file.relative_to(TESTS).as_posix() for file in TESTS.rglob("test_*.py")]
+    turns = {file: sum(shares.is_due(file, share) for share in range(1, 7)) for file in files}
+    assert set(turns.values()) == {1, 6}
+    guards = ("proofs_check/", "soundness/", "fuzz/", "package/test_released", "training/test_released", "guarantees/")
+    assert all(turns[file] == 6 for file in files if file.startswith(guards))
+    assert all(any(re.fullmatch(pattern.replace("*", ".*"), file) for file in files) for pattern in shares.ALWAYS)
+
+
+def test_a_changed_file_runs_in_every_share_and_the_commits_choose_one(pytester, run):
+    pytester.makepyfile(**{"theory/test_old": CASES})
+    git = ["git", "-c", "user.name=x", "-c", "user.email=x@example.org"]
+    commit = [*git, "commit", "--allow-empty", "--message", "x"]
+    for command in ([*git, "init"], [*git, "add", "theory"], *shares.LAST_COMMITS * [commit]):
+        assert pytester.run(*command).ret == 0
+    other = 1 + shares.share_of("theory/test_old.py") % 6
+    assert len(cases_in(run, other)) == 4
+    pytester.run(*commit)
+    assert len(cases_in(run, other)) == 1
+    assert "This was share 2 of 6" in run("--share=next").stdout.str()
+    assert "from 1 to 6" in run("--share=7").stderr.str()
+
+
+def test_a_quick_test_may_not_do_the_work_of_a_slow_one(pytester, run):
+    pytester.makepyfile("""
+        import pytest
+        import verify_rates as vr
+        import work_limits
+
+        def make_runs():
+            for _ in range(work_limits.QUICK[work_limits.RUNS] + 1):
+                vr.simulate("gd", "quadratic", {"gamma": 0.1}, steps=1)
+
+        def test_quick(): make_runs()
+
+        @pytest.mark.slow
+        def test_slow(): make_runs()
+    """)
+    result = run("--work-limits")
+    result.assert_outcomes(passed=1, failed=1)
+    assert "mark it slow" in result.stdout.str()
 
 
 def test_a_skip_fails_unless_its_reason_is_listed(pytester, run):

@@ -197,6 +197,7 @@ def test_the_verdicts_on_co2_and_deco_follow_from_their_runs():
     assert re.search(r"which is 1\.0\d times the fastest cell", numbers)
 
 
+@pytest.mark.slow
 def test_the_stored_pages_answer_todays_questions():
     for slug, experiment in EXPERIMENTS.items():
         page = (DOCS / "papers" / f"{slug}.md").read_text(encoding="utf-8")

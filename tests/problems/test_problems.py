@@ -389,6 +389,7 @@ def test_kernels_equal_the_array_code(made, spec, exact):
     assert value == pytest.approx(f.value(X[0]), rel=RTOL_KERNEL)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("layout", ["dense", "binary8", "binary", "sparse"])
 def test_every_storage_layout_gives_the_same_gradients(layout):
     rng = np.random.default_rng(7)

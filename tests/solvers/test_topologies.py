@@ -285,6 +285,7 @@ def test_draws_depend_on_seed_and_trial_alone():
     assert list(get_topology("one_peer", 8).order(5, (0, 0))) == [0, 1, 2, 0, 1]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["one_peer", "random_matchings(graph=ring, p=0.5)", "scattered(graph=ring, window=2)"])
 def test_gossip_uses_the_matrix_of_the_step_in_both_engines(name):
     problem = get_problem("quadratic", n=4, d=3, zeta2_star=1.0)
@@ -303,6 +304,7 @@ def test_gossip_uses_the_matrix_of_the_step_in_both_engines(name):
     assert a.settings["topology"].startswith(t.name)
 
 
+@pytest.mark.slow
 def test_a_single_member_is_the_fixed_topology():
     problem, ring = get_problem("quadratic", n=4, d=3, zeta2_star=1.0), get_topology("ring", 4)
     for engine in ("numpy", "numba"):

@@ -83,6 +83,7 @@ def test_bad_parameters_are_refused(spec, says):
         get_compressor(spec).constants(10)
 
 
+@pytest.mark.slow
 def test_both_engines_have_the_same_cosines():
     from verify_rates.solvers._chunks import dct_basis
     from verify_rates.solvers.compressors._kernels import _cosine_basis

@@ -189,6 +189,7 @@ def test_scaled_sign_identity():
 # --- array version, compiled version, other array libraries ----------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", MEMBERS)
 def test_compiled_equals_arrays(spec):
     c = get_compressor(spec)

@@ -288,6 +288,7 @@ def test_numpy_and_numba_agree_on_every_family(name):
             assert not a.diverged.any()
 
 
+@pytest.mark.slow
 def test_the_comparison_sees_a_small_change():
     problem = get_problem("quadratic", n=3, d=5, sigma2=0.1)
     a = simulate("gd", problem, {"gamma": 0.05}, steps=STEPS, engine="numpy")
@@ -442,6 +443,7 @@ def test_words_that_no_method_of_the_catalogue_uses():
     assert (a.bits == 0).all()
 
 
+@pytest.mark.slow
 def test_fields_may_change_places():
     class Pair(NamedTuple):
         x: Shared
@@ -471,6 +473,7 @@ def test_compiled_code_does_not_read_beyond_a_queue(late):
         simulate(Method("beyond", beyond, Everything, Numbers), "quadratic", {"gamma": 0.1}, steps=300)
 
 
+@pytest.mark.slow
 def test_bits_do_not_depend_on_the_threads():
     problem = get_problem("quadratic", n=3, d=5, sigma2=0.1)
     options = {"steps": 200, "seeds": 5, "compressor": "randk(k=2)"}
@@ -564,6 +567,7 @@ def test_delayed_messages_arrive_tau_steps_late(engine, tau):
     assert np.max(np.abs(h.final["x"][0] - wrong)) > AGREE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["numpy", "numba"])
 def test_schedules(engine):
     problem = get_problem("quadratic", n=3, d=5)
@@ -578,6 +582,7 @@ def test_schedules(engine):
     assert growing.rounds.tolist() == [0, 1, 2, 3, 4, 4, 5, 5, 6, 6, 7]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["numpy", "numba"])
 def test_means_best_and_average_are_those_of_every_step(engine):
     problem = get_problem("quadratic", n=3, d=5, sigma2=0.5)
@@ -599,6 +604,7 @@ def test_means_best_and_average_are_those_of_every_step(engine):
     assert thin.settings["track"] == []
 
 
+@pytest.mark.slow
 def test_bits_are_counted():
     problem = get_problem("quadratic", n=3, d=5)
     topk, free = get_compressor("topk(k=2)"), get_compressor("hard_threshold(lam=0.1)")
@@ -632,6 +638,7 @@ def test_a_diverging_run_is_marked_and_ends(engine, compressor):
     assert not fine.diverged.any()
 
 
+@pytest.mark.slow
 def test_histories_are_thin_and_show_themselves():
     problem = get_problem("quadratic", n=3, d=5)
     for steps in (1, 7, 199, 200, 201, 398, 399, 10_000):
@@ -646,6 +653,7 @@ def test_histories_are_thin_and_show_themselves():
     assert {"method", "hyper", "problem", "engine", "versions", "seconds", "from_cache"} <= h.settings.keys()
 
 
+@pytest.mark.slow
 def test_progress_ends_at_one():
     for engine in ("numpy", "numba"):
         seen = []
@@ -855,6 +863,7 @@ def test_keys_know_all_that_is_compiled_into_a_function(tmp_path):
     assert not missed and int(count.split()[0]) > len(families()), told.stdout
 
 
+@pytest.mark.slow
 def test_a_function_made_twice_in_one_process_is_not_mixed_up():
     problem = get_problem("quadratic", n=3, d=5)
 

@@ -14,6 +14,7 @@ AGREE = 1e-12  # a hundred contracting steps in double precision
 KINDS = ("student", "pareto")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("noise", KINDS)
 def test_both_engines_draw_the_same(noise):
     problem = get_problem("quadratic", n=3, d=4, noise=noise, tail=1.6, scale=0.3)

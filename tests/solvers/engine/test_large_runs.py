@@ -124,10 +124,12 @@ def with_numpy(s, w, h):
     return np.abs(s.y[1]).sum() + np.sum(s.q) + (vr.sqnorm(w, s.x) == 0)
 
 
+@pytest.mark.slow
 def test_code_that_needs_real_arrays_gets_them():
     compare(EVERYTHING, {"gamma": 0.1}, on_tape=False, measures=(with_numpy, "distance"))
 
 
+@pytest.mark.slow
 def test_the_average_has_every_field_that_a_measure_reads():
     for name in ("error_energy", "ef_lyapunov"):
         run = partial(simulate, "ef_sgd", PROBLEM, {"gamma": 0.1}, steps=9, compressor="topk:2")
@@ -182,6 +184,7 @@ def test_a_run_holds_no_array_of_gradients_or_messages(method):
     )  # tracemalloc also counts the untouched zeros for the average state
 
 
+@pytest.mark.slow
 def test_a_change_in_place_reaches_every_name():
     def scales(s, w, h, t):
         g = same = vr.grad(w, s.x)

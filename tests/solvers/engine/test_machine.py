@@ -136,6 +136,7 @@ def test_numbers_are_those_of_python(name):
     assert "compiled_alone" not in on_both(descent(SIZES[name]), {"gamma": 0.2}).settings
 
 
+@pytest.mark.slow
 def test_a_test_on_a_schedule_goes_both_ways():
     method = descent(lambda h, t: h.gamma if h.gamma > 0.1 else h.gamma / h.tau)
     history = on_both(method, {"gamma": lambda t: 1 / (t + 4)})
@@ -157,6 +158,7 @@ def test_a_word_of_one_late_step_needs_its_part(word, missing):
         simulate(method_of("late", step, Model), PROBLEM, {"gamma": 0.1}, steps=10_000)
 
 
+@pytest.mark.slow
 def test_a_new_method_and_a_new_measure_compile_nothing(monkeypatch):
     def alignment(s, w, h):
         error = s.x - vr.optimum(w)

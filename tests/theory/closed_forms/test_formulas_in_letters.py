@@ -56,10 +56,12 @@ def test_the_classic_formulas_are_proved(name, expected):
     assert len(formula(name).theorem.proof.weights) <= 7
 
 
+@pytest.mark.slow
 def test_the_region_of_gd_is_the_known_one():
     assert formula("gd").region == ["0 < gamma < 2", "0 < mu < 1", "2 - gamma - gamma*mu > 0"]
 
 
+@pytest.mark.slow
 def test_error_feedback_has_a_quadratic_equation():
     assert (
         sp.expand(formula("feedback").relation - (r**2 - (1 - epsilon - (1 + epsilon) * gamma * mu) * r - epsilon)) == 0

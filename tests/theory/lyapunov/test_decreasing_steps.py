@@ -368,6 +368,7 @@ def test_the_noise_term_does_not_depend_on_the_units(L, sigma2):
     assert flattest_quadratic < found.terms[1] < 1.12 * flattest_quadratic
 
 
+@pytest.mark.slow
 def test_a_failure_at_an_extreme_L_is_not_blamed_on_the_method():
     found = vr.rate("gd", {"gamma": "2/(mu*(t + 100))"}, L=1e-6, mu=1e-7, sigma2=1, n=4)
     assert found.ok or "units in which L is near 1" in found.why

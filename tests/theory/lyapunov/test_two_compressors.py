@@ -73,6 +73,7 @@ def test_an_instance_must_keep_the_constant_of_the_downlink():
         Instance.from_dict(data).replay()
 
 
+@pytest.mark.slow
 def test_a_rate_covers_the_worst_case_of_both(answer):
     assert answer.factor_lower == pytest.approx((1 - 0.05 * 0.5) ** 2)
     assert answer.factor_lower <= answer.factor < 1

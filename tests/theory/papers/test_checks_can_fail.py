@@ -188,6 +188,7 @@ def misses_the_first_alarm(n):
     return Found.count(1, 1)
 
 
+@pytest.mark.slow
 def test_a_loop_is_given_up_even_if_the_first_alarm_is_lost():
     claim = Claim("a.2", "A.", check=misses_the_first_alarm, grid=product(n=3), source="derived")
     assert not refuted(claim, seconds=0.1)

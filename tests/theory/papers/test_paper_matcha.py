@@ -54,6 +54,7 @@ def test_full_averaging_is_synchronous_sgd():
     )
 
 
+@pytest.mark.slow
 def test_no_budget_uses_more_than_it_has():
     for share in (0.1, 0.37, 0.8):
         assert budget.activation("star", share).sum() <= share * len(budget.decomposed("star")) * (1 + 1e-6)

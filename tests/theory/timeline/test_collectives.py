@@ -373,6 +373,7 @@ def test_max_min_shares_of_a_small_network():
     assert np.allclose(ends, [1.0, 3.0, 3.0, 3.0], rtol=RTOL)
 
 
+@pytest.mark.slow
 @settings(max_examples=60, deadline=None)
 @given(st.integers(2, 6), st.integers(0, 10**6))
 def test_shares_fill_a_side_of_every_transfer_and_overfill_none(workers, seed):

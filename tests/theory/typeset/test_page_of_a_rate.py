@@ -100,6 +100,7 @@ def test_the_printed_weights_prove_the_inequalities(name):
     assert not replace(proof, weights=[[rounded(c, 3) for c in proof.weights[0]], *proof.weights[1:]]).holds
 
 
+@pytest.mark.slow
 def test_weights_that_do_not_fit_one_page_are_not_rounded():
     page = answer("delayed").latex()
     assert "The matrices and the weights stand in the certificate" in page and r"\approx" not in page

@@ -48,6 +48,7 @@ def test_a_stored_theorem_is_not_used_outside_its_region(method, hyper):
         law_for(method, "nonconvex", hyper, seconds=0)
 
 
+@pytest.mark.slow
 def test_a_stored_theorem_sets_no_switch_that_was_not_asked_for():
     late = {"adam": 0, "tau": 1}
     assert law_for("diloco", "nonconvex", late | {"compressed": 2}, seconds=0).settings == ("delta", "H")

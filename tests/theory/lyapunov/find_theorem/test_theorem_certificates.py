@@ -52,6 +52,7 @@ def test_the_command_accepts_a_theorem(name, tmp_path):
     assert answer.output.startswith("accepted: for all L > 0")
 
 
+@pytest.mark.slow
 def test_the_powers_of_L_are_put_back():
     assert "0 < delta <= 1, 1 <= n, 0 < gamma <= delta/(4*L)" in confirm(certificate("compression"))
     assert "L^2*gamma^2/" in certificate("compression")["bound"]["floor"]["zeta2_sup"]
@@ -70,6 +71,7 @@ def test_a_statement_that_is_made_too_strong_is_refused(old, new, reason):
         check_rate(replaced("compression", old, new))
 
 
+@pytest.mark.slow
 def test_a_proof_without_one_of_its_pieces_is_refused():
     whole = certificate("two pieces")
     for piece in whole["pieces"]:

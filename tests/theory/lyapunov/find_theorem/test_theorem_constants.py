@@ -80,6 +80,7 @@ def test_the_first_theorem_stays_without_time_or_without_the_checker(monkeypatch
     assert improved(first) is first
 
 
+@pytest.mark.slow
 def test_a_constant_counts_as_it_does_in_the_complexity():
     floor = {Letter.SIGMA2: B * gamma / n + C * gamma**2, Letter.ZETA2_STAR: E}
     guesses = dict.fromkeys("ABCE", 1)
