@@ -96,6 +96,12 @@ def test_a_given_eta_stays_and_keeps_the_reason():
     assert not found.hyper and "drift apart" in found.why and found.remedy is Remedy.NONE
 
 
+def test_an_open_eta_that_is_lowered_in_vain_is_named(monkeypatch):
+    monkeypatch.setattr(search, "LEAST_ETA", 0.1)
+    found, _, _ = bounds_of("cold", EASY, {}, share=0.11, compressor="topk:10%", topology="ring")
+    assert "drift apart" in found.why and "has lowered eta to 0.1," in found.why
+
+
 @pytest.mark.exhaustive
 def test_an_open_eta_is_lowered():
     found, rounds, _ = bounds_of("choco_sgd", EASY, {}, compressor="topk:10%", topology="ring")

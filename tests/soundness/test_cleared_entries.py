@@ -154,3 +154,8 @@ def test_a_certificate_is_confirmed_only_under_the_name_that_states_the_conditio
     for damaged in (renamed, weaker, unbiased):
         with pytest.raises(Refused):
             confirm_rate(damaged)
+
+
+@pytest.mark.exhaustive
+def test_the_theorem_for_all_parameters_states_the_condition_too():
+    assert CONDITION in " ".join(str(answer_to("dgc(beta=0)", "topk:2").rate.formula()).split())
