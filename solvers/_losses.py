@@ -1,15 +1,24 @@
-"""The losses that people plot.  They need no f*, and only a run can measure them."""
+"""The losses and the accuracy that people plot.  They need no f*, and only a run can measure them.
+
+Every other measure is an error: it should fall, and its target is a share of its first value.  An accuracy ``rises``.
+"""
 
 from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Protocol
+from contextlib import suppress
+from typing import TYPE_CHECKING, Protocol, TypeVar
+
+from verify_rates.errors import UsageError, real
 
 if TYPE_CHECKING:
     import numpy as np
 
     from verify_rates.solvers.oracle import Oracle
+
+Values = TypeVar("Values", float, "np.ndarray")
+ACCURACY = "held_out_accuracy"
 
 
 class HasHeldOut(Protocol):
@@ -22,12 +31,21 @@ class HasHeldOut(Protocol):
         """A kernel of the signature VALUE, whose mean over the workers is that loss."""
 
 
+class Classifier(Protocol):
+    """A problem whose held-out data may have classes."""
+
+    def _held_out_accuracy(self, x: np.ndarray) -> float:
+        """The share of their labels that the model gets right; NaN if its scores have overflowed."""
+
+
 class _State(Protocol):
     x: np.ndarray
 
 
 class _Run(Protocol):
     def loss_at(self, x: np.ndarray, held_out: bool) -> float: ...
+
+    def accuracy_at(self, x: np.ndarray) -> float: ...
 
 
 def loss(s: _State, w: _Run, h: object) -> float:
@@ -40,7 +58,53 @@ def held_out_loss(s: _State, w: _Run, h: object) -> float:
     return w.loss_at(s.x, held_out=True)
 
 
-LOSSES: dict[str, Callable[..., float]] = {"loss": loss, "held_out_loss": held_out_loss}
+def held_out_accuracy(s: _State, w: _Run, h: object) -> float:
+    """The share of the held-out labels that the mean model gets right."""
+    return w.accuracy_at(s.x)
+
+
+LOSSES: dict[str, Callable[..., float]] = {"loss": loss, "held_out_loss": held_out_loss, ACCURACY: held_out_accuracy}
+
+
+def rises(measure: object) -> bool:
+    """Whether this measure, or the one of this name, is an accuracy.
+
+    Then more is better, its target is a value of its own and no share of the first one, and its axis is linear.
+    """
+    name = getattr(measure, "__name__", measure)
+    return isinstance(name, str) and name in (ACCURACY, f"running_mean({ACCURACY})")
+
+
+def as_error(measure: object, values: Values) -> Values:
+    """Turn values or a target into an error, which should fall.  For an accuracy, it is the share of wrong answers.
+
+    >>> as_error("held_out_accuracy", 0.75), as_error("loss", 0.75)
+    (0.25, 0.75)
+    """
+    return 1 - values if rises(measure) else values
+
+
+def read_accuracy(value: object, name: str) -> float:
+    """Read the argument of this name as an accuracy.
+
+    >>> read_accuracy("90%", "until"), read_accuracy(1, "until")
+    (0.9, 1.0)
+    """
+    share = math.nan
+    with suppress(TypeError, ValueError):
+        is_percent = isinstance(value, str) and value.strip().endswith("%")
+        share = real(str(value).strip().removesuffix("%")) / 100 if is_percent else real(value)
+    if not 0 < share <= 1:
+        raise UsageError(f"{name} is an accuracy here, above 0 and at most 1, as 0.9 or 90%, not {value!r:.60}.")
+    return share
+
+
+def require_error(measure: object, task: str) -> None:
+    """UsageError for an accuracy, where the ``task`` would take it for an error."""
+    if rises(measure):
+        raise UsageError(
+            f"{task} cannot use an accuracy; give a learning rate, and let simulate or guarantee measure it."
+        )
 
 
 def has_held_out(problem: Oracle) -> bool:

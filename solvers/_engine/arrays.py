@@ -30,7 +30,7 @@ from verify_rates.solvers._engine.staleness import Reads
 from verify_rates.solvers._engine.sum_operations import OnSums
 from verify_rates.solvers._factors import OnFactors
 from verify_rates.solvers._layouts import OnArrays
-from verify_rates.solvers._losses import HasHeldOut, has_held_out
+from verify_rates.solvers._losses import Classifier, HasHeldOut, has_held_out
 from verify_rates.solvers._operators.builtin_operators import ThroughOperate, on_arrays
 from verify_rates.solvers._operators.declaration import BuiltIn
 from verify_rates.solvers._worker_weights import has_weights, require_equal_workers, weights_of
@@ -393,6 +393,15 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
             raise Unsupported(f"held_out_loss: {self.problem.name} has no held-out data; measure loss instead")
         return cast(HasHeldOut, self.problem).held_out_value(model)
 
+    def accuracy_at(self, x: ndarray) -> float:
+        """The held-out accuracy of the mean model."""
+        problem = self.problem
+        if not hasattr(problem, "_held_out_accuracy"):
+            raise Unsupported(f"held_out_accuracy: {problem.name} predicts no classes; measure a loss instead")
+        if not has_held_out(problem):
+            raise Unsupported(f"held_out_accuracy: {problem.name} has no held-out data; give it the option held_out")
+        return cast(Classifier, problem)._held_out_accuracy(to_host(self.consensus(x)))
+
     def gap(self, x: ndarray) -> float:
         self._check("gap", x, 1)
         if not self._knows_f_star and not hasattr(self.problem, "terms"):
@@ -545,7 +554,7 @@ class Run:
                     break
                 record += 1
             if recorded or "best" in plan.track:
-                np.fmin(out.best, values, out=out.best)
+                np.fmin(out.best, plan.signs * values, out=out.best)
             if tick:
                 tick(t)
             if t == end:

@@ -2,12 +2,15 @@
 
 With minibatches, one exact error costs as much as hundreds of steps.  So a ``Backlog`` collects the mean models of the
 records, and writes their errors into the trials later.  No step reads an error, so the states keep their bits.
+
+Compiled code also leaves to a backlog the measures that have no kernel, such as an accuracy, on any problem.
 """
 
 from __future__ import annotations
 
 import math
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 from types import ModuleType, SimpleNamespace
 from typing import Protocol, cast
 
@@ -15,11 +18,12 @@ import numpy as np
 
 from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld, measure
 from verify_rates.solvers._engine.plan import Measure, Plan, Trial
-from verify_rates.solvers._losses import loss
+from verify_rates.solvers._losses import held_out_accuracy, held_out_loss, loss
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.measures import distance, function_gap, grad_norm
 
-MEASURES = (function_gap, loss, grad_norm, distance)  # they read only the mean model
+OF_HELD_OUT = (held_out_loss, held_out_accuracy)
+MEASURES = (function_gap, loss, grad_norm, distance, *OF_HELD_OUT)  # they read only the mean model
 POINTS_AT_ONCE = 64
 FEWEST_POINTS = 6  # that gain from one pass
 ENTRIES_AT_ONCE = 2**20  # of these points together
@@ -77,13 +81,23 @@ def beats_kernels(plan: Plan, seeds: int) -> bool:
     return points >= POINTS_AT_ONCE // 4 and problem.A.size >= LARGE_DATA and not problem._as_bits
 
 
-class Backlog:
-    """Models that wait to be measured.  Unless ``batched``, each gets the bits that a plain run gives it."""
+def without_kernel(plan: Plan) -> list[str]:
+    """Return the measures that compiled code must leave to a backlog."""
+    lacking = (held_out_accuracy,) if hasattr(plan.problem, "compiled_held_out") else OF_HELD_OUT
+    return [name for name, function in plan.measures.items() if function in lacking]
 
-    def __init__(self, plan: Plan, world: ArrayWorld, *, batched: bool = True) -> None:
-        self.plan = plan
+
+class Backlog:
+    """Models that wait for some ``measures``, by default all.
+
+    Unless ``batched``, each gets the bits that a plain run gives it.
+    """
+
+    def __init__(self, plan: Plan, world: ArrayWorld, measures: Sequence[str] = (), *, batched: bool = True) -> None:
+        self.plan = replace(plan, measures={name: plan.measures[name] for name in measures}) if measures else plan
+        self.columns = [list(plan.measures).index(name) for name in self.plan.measures]
         self.world = world
-        self.batched = batched
+        self.batched = batched and linear_model(self.plan) is not None
         self.models: list[np.ndarray] = []
         self.places: list[np.ndarray] = []
 
@@ -104,11 +118,13 @@ class Backlog:
             states = [cast(ArrayState, SimpleNamespace(x=model)) for model in self.models]
             values = [measure(self.plan, state, self.world, self.plan.hyper(0)) for state in states]
         for place, row in zip(self.places, values, strict=True):
-            place[:] = row
+            place[self.columns] = row
         self.models, self.places = [], []
 
     def _at(self, points: np.ndarray, function: Measure) -> np.ndarray:
         problem = cast(LinearModel, self.plan.problem)
+        if function in OF_HELD_OUT:
+            return np.array([function(SimpleNamespace(x=point), self.world, None) for point in points])
         if function is distance:
             return np.sum((points - self.world.optimum()) ** 2, axis=1)
         if function is grad_norm:
@@ -116,18 +132,18 @@ class Backlog:
         return problem._values_at(points) - (0.0 if function is loss else self.plan.problem.constants.f_star[0])
 
 
-def measure_all(plan: Plan, world: ArrayWorld, models: Iterable[Waiting]) -> None:
-    """Write the measures of these models into their places."""
-    backlog = Backlog(plan, world)
+def measure_all(plan: Plan, world: ArrayWorld, measures: Sequence[str], models: Iterable[Waiting]) -> None:
+    """Write these measures of the models into their places."""
+    backlog = Backlog(plan, world, measures)
     for model, place in models:
         backlog.add(model, place)
     backlog.flush()
 
 
 @np.errstate(all="ignore")
-def summarise(trial: Trial) -> None:
+def summarise(plan: Plan, trial: Trial) -> None:
     """Fill in the sums, means and minima of a finished trial whose records have all been measured."""
     trial.sums[0] = 0
     np.cumsum(trial.values[:-1], axis=0, out=trial.sums[1:])
     trial.means[:] = math.nan if trial.diverged else trial.sums[-1] / (len(trial.values) - 1)
-    trial.best[:] = np.fmin.reduce(trial.values, initial=math.inf)
+    trial.best[:] = np.fmin.reduce(plan.signs * trial.values, initial=math.inf)

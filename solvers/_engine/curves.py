@@ -18,6 +18,7 @@ import numpy as np
 from verify_rates.solvers._engine.arrays import Run
 from verify_rates.solvers._engine.history import accurate_from
 from verify_rates.solvers._engine.plan import Plan, Trial
+from verify_rates.solvers._losses import as_error
 
 STAYS = 1.5  # a run stops at this multiple of the step from which it is accurate
 FEWEST_STEPS = 32  # of a run that stops
@@ -68,8 +69,9 @@ class Stop:
         known = self.record + 1
         values = np.array([trial.values[:known] for trial in trials])
         sums = np.array([trial.sums[:known] for trial in trials])
-        mean = np.ascontiguousarray(curves(self.plan, values, sums, 0)).mean(axis=0)
-        accuracy = self.plan.until or 0.0
+        name = next(iter(self.plan.measures))
+        mean = as_error(name, np.ascontiguousarray(curves(self.plan, values, sums, 0)).mean(axis=0))
+        accuracy = as_error(name, self.plan.until or 0.0)
         if self.step == self.plan.steps or not mean[-1] < HOPELESS * max(abs(mean[0]), accuracy):
             return self.record
         record = self._first_from(STAYS * self.plan.records[accurate_from(mean, accuracy)])

@@ -21,6 +21,7 @@ from verify_rates.errors import found
 from verify_rates.solvers._caching.behaviour import Behaviour, behaviours_of
 from verify_rates.solvers._caching.copies import Recipe, packed
 from verify_rates.solvers._caching.packed_result import Packed
+from verify_rates.solvers._losses import as_error, read_accuracy, rises
 from verify_rates.solvers._method_snapshot import Kept
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import Method
@@ -103,7 +104,7 @@ class History(Plain, Packed):
     steps : (R,) recorded step numbers, ascending; step 0 is the start, the last is T.
     values : per measure name an array (seeds, R), in the measure's own unit.
     means : per measure name (seeds,), the mean of the measure over steps 0..T-1.
-    best : per measure name (seeds,), its minimum over steps 0..T.
+    best : per measure name (seeds,), its minimum over steps 0..T, or the maximum of an accuracy.
     at_average : per measure name (seeds,), the measure at the average iterate over steps 0..T-1 (fields averaged).
     bits : (seeds, R) bits a worker has sent up to that step (mean over the workers), index bits included; what a server
         sends back is not counted.  ``vr.simulate`` counts as ``vr.traffic`` does;
@@ -168,7 +169,7 @@ class History(Plain, Packed):
         or a measure is far above its start and keeps doubling.
         """
         growing = self.diverged.copy() if self.apart is None else self.diverged | self.apart
-        for v in self.values.values():
+        for v in (v for name, v in self.values.items() if not rises(name)):
             growing |= np.isinf(v[:, -1])
             if len(self.steps) >= 4:
                 peaks = np.array([quarter.max(axis=1) for quarter in np.array_split(v, 4, axis=1)])
@@ -180,13 +181,14 @@ class History(Plain, Packed):
         """Whether the workers of some run drift apart while all its numbers are finite."""
         return self.apart is not None and bool((self.apart & ~self.diverged).any())
 
-    def reached(self, accuracy: float, measure: str = "") -> int | None:
+    def reached(self, accuracy: float | str, measure: str = "") -> int | None:
         """The recorded step from which the seeds' mean of a measure stays at most at the accuracy, or None.
 
-        By default it is the first measure.
+        By default it is the first measure.  ``held_out_accuracy`` must stay at least at this value, as 0.9 or "90%".
         """
-        curves = self.values[found(measure or next(iter(self.values), ""), self.values, "recorded measure")]
-        record = accurate_from(curves.mean(axis=0), accuracy)
+        name = found(measure or next(iter(self.values), ""), self.values, "recorded measure")
+        level = read_accuracy(accuracy, "the value to reach") if rises(name) else cast(float, accuracy)
+        record = accurate_from(as_error(name, self.values[name].mean(axis=0)), as_error(name, level))
         return int(self.steps[record]) if record < len(self.steps) else None
 
     @property
@@ -199,7 +201,8 @@ class History(Plain, Packed):
     ) -> dict[str, float | None]:
         """The ``simulated_steps`` and ``simulated_seconds`` to this fraction of the first error; inf if it is missed.
 
-        By default the target and the network are those of the experiment.
+        By default the target and the network are those of the experiment.  For ``held_out_accuracy``, the target is
+        the accuracy itself.
         """
         if self.setup is None:
             target = vars(self).get("_target") if target is None else target
@@ -307,7 +310,8 @@ class History(Plain, Packed):
             return ""
         until = self.settings["until"]
         step = self.reached(until)
-        return f"; it ends above {until:g}" if step is None else f"; it is at most {until:g} from step {step} on"
+        misses, meets = ("below", "at least") if rises(next(iter(self.values))) else ("above", "at most")
+        return f"; it ends {misses} {until:g}" if step is None else f"; it is {meets} {until:g} from step {step} on"
 
     def _rows(self) -> list[tuple[str, str, str]]:
         return [(name, f"{np.median(v[:, 0]):.4g}", f"{np.median(v[:, -1]):.4g}") for name, v in self.values.items()]

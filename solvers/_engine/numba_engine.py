@@ -30,7 +30,14 @@ from numba.core.typing import Signature
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.arrays import Run
-from verify_rates.solvers._engine.batched_measures import Waiting, beats_kernels, measure_all, points_at_once, summarise
+from verify_rates.solvers._engine.batched_measures import (
+    Waiting,
+    beats_kernels,
+    measure_all,
+    points_at_once,
+    summarise,
+    without_kernel,
+)
 from verify_rates.solvers._engine.compiler import machine
 from verify_rates.solvers._engine.compiler.assembler import Code, assemble
 from verify_rates.solvers._engine.compiler.compiled_words import _draw_workers
@@ -469,7 +476,7 @@ def _first_open_record(run: Run) -> int:
     return int(np.searchsorted(run.plan.records, run.t))
 
 
-def _finished_with_backlog(job: Job, rings: dict[str, int]) -> Trial:
+def _finished_with_backlog(job: Job, rings: dict[str, int], waiting: Sequence[str]) -> Trial:
     run = job.run
 
     def all_models() -> Iterator[Waiting]:
@@ -478,8 +485,8 @@ def _finished_with_backlog(job: Job, rings: dict[str, int]) -> Trial:
         _finished(job, rings)
         yield from _average(job)
 
-    measure_all(run.plan, run.world, all_models())
-    summarise(run.out)
+    measure_all(run.plan, run.world, waiting, all_models())
+    summarise(run.plan, run.out)
     return run.out
 
 
@@ -502,25 +509,26 @@ def take_over(
     if progress:
         progress(0.0)
     kernel = plan.problem.compiled()  # it may refuse, and then the machine need not be loaded
-    has_backlog = beats_kernels(plan, len(runs))
+    waiting = list(plan.measures) if beats_kernels(plan, len(runs)) else without_kernel(plan)
     # The distance reads no data, so it is a cheap stand-in.
-    functions = _functions(replace(plan, measures=dict.fromkeys(plan.measures, distance)) if has_backlog else plan)
+    driven = replace(plan, measures={**plan.measures, **dict.fromkeys(waiting, distance)}) if waiting else plan
+    functions = _functions(driven)
     interrupted = np.zeros(1, np.int64)
     interrupt = partial(interrupted.fill, 1)
-    common = _common(plan, _shared_members(plan, functions, *kernel) | functions.members | {"control": interrupted})
+    common = _common(plan, _shared_members(driven, functions, *kernel) | functions.members | {"control": interrupted})
     notes = {"compile_seconds": time.perf_counter() - began} | functions.notes
-    if plan.until is not None or (has_backlog and len(plan.records) < points_at_once(plan) // 2):
+    if plan.until is not None or (waiting and len(plan.records) < points_at_once(plan) // 2):
         all_jobs = [_job(run, common, functions) for run in runs]
         groups = in_groups(all_jobs, jobs)
         with ThreadPoolExecutor(len(groups)) as pool:
-            together = _Together(all_jobs, groups, pool, has_backlog, before_the_end(progress), interrupt)
+            together = _Together(all_jobs, groups, pool, waiting, before_the_end(progress), interrupt)
             return together.finish(stop or Stop(plan), functions.rings), notes
     words: dict[Run, np.ndarray] = {}
 
     def finish(run: Run) -> Trial:
         job = _job(run, common, functions)  # only the trials that are running hold spare memory
         words[run] = job.words
-        return (_finished_with_backlog if has_backlog else _finished)(job, functions.rings)
+        return _finished_with_backlog(job, functions.rings, waiting) if waiting else _finished(job, functions.rings)
 
     def share(run: Run) -> float:
         steps_done = int(words[run][AT_STEP]) if run in words else run.t
@@ -537,7 +545,7 @@ class _Together:
     jobs: list[Job]
     groups: list[Sequence[Job]]  # one for each thread
     pool: ThreadPoolExecutor
-    has_backlog: bool
+    waiting: Sequence[str]  # the measures that are left to a backlog
     report: Callable[[float], None]
     interrupt: Callable[[], None]
 
@@ -556,14 +564,14 @@ class _Together:
             cast(np.ndarray, job.members["counts"])[:] = counts
             job.words[AT_CONCLUDES] = 1
         trials = [_finished(job, rings).first_records(len(ended.records)) for job in self.jobs]
-        if self.has_backlog:
+        if self.waiting:
             self._measure([waiting for job in self.jobs for waiting in _average(job)])
             for trial in trials:
-                summarise(trial)
+                summarise(plan, trial)
         return trials
 
     def _advance(self, records: range) -> None:
-        if not self.has_backlog:
+        if not self.waiting:
             self._in_threads(partial(self._drive, records[-1]), self.groups)
             return
         at_once = max(1, _WAITING_ENTRIES // (len(self.jobs) * self.jobs[0].run.plan.d))
@@ -588,7 +596,7 @@ class _Together:
         count = math.ceil(len(models) / points_at_once(run.plan))
         passes = [models[first::count] for first in range(count)]
         # A measure switches its world to exact gradients and back, so each pass has its own.
-        self._in_threads(lambda some: measure_all(run.plan, replace(run.world), some), passes)
+        self._in_threads(lambda some: measure_all(run.plan, replace(run.world), self.waiting, some), passes)
 
     def _in_threads(self, work: Callable[[Task], None], tasks: Sequence[Task]) -> None:
         _in_pool(self.pool, work, tasks, self.report, share=lambda _: self._share(), stop=self.interrupt)

@@ -22,7 +22,7 @@ from numpy.random.bit_generator import ISpawnableSeedSequence
 from numpy.typing import DTypeLike
 
 from verify_rates.solvers._engine.staleness import Ages
-from verify_rates.solvers._losses import LOSSES
+from verify_rates.solvers._losses import LOSSES, rises
 from verify_rates.solvers._tracing.measure import graphs_of
 from verify_rates.solvers._tracing.messages import passing_queues
 from verify_rates.solvers._tracing.tracer import Untraceable
@@ -47,7 +47,7 @@ class Trial(NamedTuple):
 
     values: np.ndarray  # (R, M) measures at the recorded steps; NaN once the state has left the finite numbers
     means: np.ndarray  # (M,)
-    best: np.ndarray  # (M,)
+    best: np.ndarray  # (M,) the least values, after a product with the plan's ``signs``
     at_average: np.ndarray  # (M,)
     bits: np.ndarray  # (R,) bits a worker has sent, mean over the workers
     final: np.ndarray  # (size,)
@@ -109,6 +109,11 @@ class Plan:
         """Which hyper-parameters are whole numbers."""
         hints = get_type_hints(self.method.hyper)
         return tuple(hints[name] is int for name in self.method.hyper._fields)
+
+    @cached_property
+    def signs(self) -> np.ndarray:
+        """For each measure, -1 if it rises, and else 1."""
+        return np.array([-1.0 if rises(name) else 1.0 for name in self.measures])
 
     @cached_property
     def measured(self) -> tuple[str, ...]:

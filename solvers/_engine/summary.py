@@ -42,7 +42,7 @@ def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> 
         steps=plan.records,
         values={name: curves(plan, stacked["values"], stacked["sums"], j) for j, name in enumerate(plan.measures)},
         means=by_measure(stacked["means"]),
-        best=by_measure(stacked["best"]),
+        best=by_measure(plan.signs * stacked["best"]),
         at_average=by_measure(stacked["at_average"]),
         bits=stacked["bits"],
         rounds=_rounds(plan),

@@ -27,6 +27,7 @@ from verify_rates.checks.reports._store import self_contained
 from verify_rates.errors import Unsupported, UsageError, found, nearest, whole
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._hyper.learning_rate import with_gamma
+from verify_rates.solvers._losses import rises
 from verify_rates.solvers._specs import comma_parts, option
 from verify_rates.solvers._value_lists import read_range, split_list
 from verify_rates.solvers.method import Method, get_method, methods
@@ -255,7 +256,8 @@ def _solve(task: Task) -> Row:
             history = analyse(method, problem, hyper, jobs=1, **measures, **given)
     except (UsageError, Unsupported) as why:
         return _row(math.nan, math.nan, math.nan, f"{REFUSED}{why}")
-    last = np.where(history.diverged | history.apart, math.inf, next(iter(history.values.values()))[:, -1])
+    name, values = next(iter(history.values.items()))
+    last = np.where(history.diverged | history.apart, math.nan if rises(name) else math.inf, values[:, -1])
     return _row(np.median(last), last.min(), last.max(), "diverged" if history.growing.any() else "finished")
 
 

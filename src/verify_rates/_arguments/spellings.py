@@ -89,7 +89,7 @@ def read_share(value: object, name: str) -> float:
 def read_target(value: object) -> float:
     share = read_share(value, "the target")
     if not 0 < share < 1:
-        raise UsageError(f"the target is a fraction of the first error, between 0 and 1, not {value}.")
+        raise UsageError(f"the target is a fraction of the first error or an accuracy, between 0 and 1, not {value}.")
     return share
 
 

@@ -19,6 +19,7 @@ from verify_rates._runs import repeated
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers._engine.history import History, Setup, accurate_from
+from verify_rates.solvers._losses import as_error
 
 with later():
     from verify_rates.theory._quadratic.prediction import curve
@@ -36,12 +37,14 @@ def lasting_arrival(history: History, setup: Setup, name: str, measure: object, 
     """Return the steps after which the mean stays at the error, in whole rounds; inf if it does not.
 
     The ``measure`` is what ``simulate`` takes to record the values of this ``name`` again.  UsageError if it is a
-    user's function that has changed since the runs, or if another part of theirs has.
+    user's function that has changed since the runs, or if another part of theirs has.  An accuracy arrives
+    as its share of wrong answers does.
     """
     last = int(history.steps[-1])
     period = period if period <= last else 1
     last -= last % period
     is_noisy = is_random(setup)
+    error = as_error(name, error)
     means = _means_by_step(history, name, period)
 
     def add_records(wanted: range, until: int) -> None:
@@ -71,7 +74,8 @@ def lasting_arrival(history: History, setup: Setup, name: str, measure: object, 
 
 def _means_by_step(history: History, name: str, period: int) -> dict[int, float]:
     ends = history.steps % period == 0
-    return dict(zip(history.steps[ends].tolist(), history.values[name][:, ends].mean(axis=0).tolist(), strict=True))
+    means = as_error(name, history.values[name][:, ends].mean(axis=0))
+    return dict(zip(history.steps[ends].tolist(), means.tolist(), strict=True))
 
 
 def _may_hide_dip(steps: np.ndarray, means: np.ndarray, record: int, error: float) -> bool:

@@ -40,6 +40,7 @@ from verify_rates.problems._gradient_accumulation import accumulated, batches_of
 from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.preparation import Delays, Measures
 from verify_rates.solvers._hyper.learning_rate import with_gamma
+from verify_rates.solvers._losses import rises
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.oracle import Oracle
 
@@ -53,6 +54,13 @@ ARRIVALS = ("lasting", "first")
 LEARNING_RATES = ("gamma", "lr")
 MAX_PRINTED = 200  # values of one list
 Value = TypeVar("Value")
+
+
+class UsualTarget(float):
+    """The target of an experiment that was given none.  Its type keeps that fact through every copy."""
+
+
+USUAL_TARGET = UsualTarget(0.1)
 
 
 class _ProblemField(Protocol):
@@ -103,7 +111,8 @@ class Experiment(views._Experiment, Packed):
     network : a dict of ``latency``, ``bandwidth``, ``compute``, ``size`` and the other options of a network, with the
         defaults of :func:`verify_rates.compare`.  Without one, nothing is timed.
     measure : the error, by default that of ``simulate``.  Of several, the first is timed.
-    target : the fraction of the first error to which runs and bounds are timed, as 0.01 or "1%".
+    target : the fraction of the first error to which runs and bounds are timed, as 0.01 or "1%".  For the measure
+        "held_out_accuracy", it is the accuracy that the runs must reach, and there is no default.
     arrival : "lasting" counts the rounds until the runs' mean is at the target in all later records; set ``every=1``
         if noise may lift it between two of them.  With "first", as in ``compare``, the mean need only stay at the
         target on average for 50 % more steps.
@@ -138,12 +147,12 @@ class Experiment(views._Experiment, Packed):
     seeds: int | Sequence[int] | None = None
     seed: int = 0
     every: int | None = None
-    until: float | None = None
+    until: float | str | None = None
     engine: object = "auto"
     dtype: object = None
     network: Mapping[str, object] | None = None
     measure: Measures | None = None
-    target: float | str = 0.1
+    target: float | str = USUAL_TARGET
     arrival: str = "lasting"
     # The names whose values the tool has chosen.  It may choose them again, but never those of the user.
     _chosen: frozenset[str] = field(default=frozenset(), init=False)
@@ -164,7 +173,7 @@ class Experiment(views._Experiment, Packed):
 
         read["problem"] = problem = read_problem(self.problem, self.workers, data)
         read |= {"workers": problem.n, "network": read_network(self.network, problem)}
-        read["target"] = read_target(self.target)
+        read["target"] = read_target(self.target) if self._has_target else self.target
         read_delta(read, problem.d)
         read |= {name: _own_copy(read[name]) for name in ("topology", "delays", "seeds")}
         read["compressor"] = parts.hold_compressor(self.compressor, problem.d)
@@ -323,6 +332,16 @@ class Experiment(views._Experiment, Packed):
         return self.problem
 
     @property
+    def _has_target(self) -> bool:
+        """Whether a target was given."""
+        return not isinstance(self.target, UsualTarget)
+
+    @property
+    def _times_accuracy(self) -> bool:
+        """Whether the first measure, which is the timed one, is an accuracy."""
+        return rises(self.measure[0] if isinstance(self.measure, tuple) and self.measure else self.measure)
+
+    @property
     def _open_rate(self) -> str | None:
         """The name of the learning rate, if the method needs one and has none."""
         hyper = self._method.hyper
@@ -369,7 +388,8 @@ class Experiment(views._Experiment, Packed):
         if hyper := settings.pop("hyper"):
             arguments.append(repr(hyper))
         for name, value in settings.items():
-            if repr(value) != repr(getattr(Experiment, name)):
+            has_no_default = name == "target" and self._times_accuracy and self._has_target
+            if has_no_default or repr(value) != repr(getattr(Experiment, name)):
                 arguments.append(f"{name}={value!r}")
         chosen = f".as_chosen({', '.join(map(repr, sorted(self._chosen)))})" if self._chosen else ""
         return f"Experiment({', '.join(arguments)}){chosen}"

@@ -5,17 +5,20 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Sequence
 
+import numpy as np
+
 from verify_rates._experiment import caveats
 from verify_rates._experiment.runs import is_random
 from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.result import Guarantee
-from verify_rates._guarantees.timing import STAYS, Timing
+from verify_rates._guarantees.timing import STAYS, Timing, of_accuracy
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._pricing.messages import Messages, Sparsifier
 from verify_rates._support import views
 from verify_rates._support.screen import in_columns, paragraphs
 from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._losses import rises
 from verify_rates.solvers.methods._remarks import Remark
 
 HINT = "; the problem's option"  # opens the part of a fact that is advice
@@ -52,13 +55,16 @@ def _describe_problem(settings: dict) -> str:
 def opening(answer: Guarantee) -> list[str]:
     """Return the lines that answer the question, and say what was run."""
     own, leading = Timing(answer), Timing(answer._leading)
-    lines = [answer._finding.headline, f"{leading.goal()}: {leading.in_words}."]
+    lines = [answer._finding.headline, *_on_accuracy(answer)]
+    if not rises(leading.measure):
+        lines.append(f"{leading.goal()}: {leading.in_words}.")
     if answer._leading is not answer:
         lines.append(on_last_iterate(own, leading))
     lines += [*_on_tuning(leading), *on_claim(answer), *on_prediction(own)]
     if own.clock:
         lines += [own.clock.describe_step(), *own.clock.describe_network(max(own.longest, leading.longest))]
-    lines += [f"{caveat.text}." for caveat in (*find_in_task(answer), *find_other_measure(answer, own.measure))]
+    on_measure = [] if of_accuracy(answer) else find_other_measure(answer, own.measure)
+    lines += [f"{caveat.text}." for caveat in (*find_in_task(answer), *on_measure)]
     return [*lines, describe_task([answer.history]), *filter(None, [answer._choices])]
 
 
@@ -93,6 +99,18 @@ def find_other_measure(answer: Guarantee, timed: str) -> list[caveats.Caveat]:
     fact = f"the times refer to the {name_error(timed)}, and not to your measure {asked[0]}"
     advice = "; simulate times that measure at a given learning rate"
     return [caveats.Caveat(caveats.Kind.OTHER_MEASURE, fact, advice, is_warning=True)]
+
+
+def _on_accuracy(answer: Guarantee) -> Iterator[str]:
+    if (runs := of_accuracy(answer)) is None:
+        return
+    timing, history = Timing(runs), runs.history
+    if not math.isnan(timing.share):
+        yield f"{timing.goal()}: {timing.time('simulated')} simulated."
+    last = 100 * history.values[timing.measure][:, -1]
+    if np.isfinite(last).all():  # otherwise the summary says that the runs have diverged
+        seeds = f" (mean of {len(last)} seeds, from {last.min():.1f} to {last.max():.1f} %)" * bool(np.ptp(last))
+        yield f"After {history.steps[-1]:,} steps, the {name_error(timing.measure)} is {last.mean():.1f} %{seeds}."
 
 
 def on_last_iterate(own: Timing, mean: Timing) -> str:

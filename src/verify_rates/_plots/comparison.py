@@ -32,6 +32,7 @@ from verify_rates._tuning.runs.value_tuner import ValueTuner
 from verify_rates.errors import UsageError, found, whole
 from verify_rates.problems import get_problem
 from verify_rates.solvers._hyper.learning_rate import with_gamma
+from verify_rates.solvers._losses import require_error
 from verify_rates.solvers._specs import split_spec
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import Method, _BuiltIn, _NameOf, get_method
@@ -160,6 +161,7 @@ def data_methods(
         raise UsageError(f"figures draws the gap to f_star, which is not known for {oracle.name}; use compare.")
     usual_scale = "linear" if oracle.constants.mu > 0 else "log"
     xscale = found(xscale or usual_scale, ("linear", "log"), "scale")
+    require_error(measure, "figures")
     task = Task(oracle, is_strongly_convex(oracle), target, error=found(measure, _ERRORS, "measure of a figure"))
     plan = Plan(
         axes=(Axis("latency", [network["latency"]], {"bandwidth": network["bandwidth"]}),),

@@ -35,6 +35,7 @@ from verify_rates._support.plain_data import no_formula
 from verify_rates._support.progress import shown, stage
 from verify_rates.errors import Unsupported, UsageError, found
 from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._losses import rises
 
 PAGE_WIDTH, COLUMN_WIDTH, ROW_HEIGHT, LEGEND_HEIGHT = 5.5, 3.4, 1.8, 0.4  # inches
 MOST_ACROSS, MOST_PANELS = 4, 24
@@ -215,7 +216,7 @@ def _draw_runs(axes: Axes, panel: _Panel, scale: str | None, *, is_last: bool) -
     error = f"${QUANTITIES[measure]}$" if is_standard else no_formula(name_error(measure).replace("_", " "))
     axes.set(xlabel=COSTS[panel.unit], ylabel=error, title=no_formula(panel.title))
     values = np.concatenate([ends for curve in curves for ends in (curve.low, curve.mean, curve.high)])
-    if first.first_error > 0 and (is_standard or not (values <= 0).any()):
+    if not rises(measure) and first.first_error > 0 and (is_standard or not (values <= 0).any()):
         has_own_length = first.record.setting.experiment.steps is not None
         low, high = _range_of_errors(curves, first.first_error, target, has_own_length=has_own_length)
         margin = max(high / low, 2) ** axes.get_ymargin()

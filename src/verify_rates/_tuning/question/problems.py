@@ -22,7 +22,7 @@ from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import Dataset, get_data
 from verify_rates.problems._default_tasks import TARGETS, default_tasks
 from verify_rates.problems.families.language import Language
-from verify_rates.solvers._losses import has_held_out
+from verify_rates.solvers._losses import has_held_out, require_error
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._sums import is_sum
 from verify_rates.solvers._tensors import shapes_of
@@ -85,6 +85,7 @@ def read_tasks(
 
 
 def _with_measure(task: Task, measure: str) -> Task:
+    require_error(measure, "compare")
     known = [name for name in ("distance", "function_gap", "grad_norm") if MEASURES[name].first_symbol in task.values]
     if measure not in known:
         raise UsageError(

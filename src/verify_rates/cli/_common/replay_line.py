@@ -36,6 +36,8 @@ def write_simulate_line(experiment: Experiment, files: Sequence[str], *, under_b
     spec = ", ".join(f"{name}={_write(name, problem[name])}" for name in changed)
     options |= {"problem": f"{family}({spec})", "weights": weights}
     options |= {name: getattr(experiment, name) for name in (*OPTIONS, "target", "arrival")}
+    if experiment._times_accuracy and not experiment._has_target:
+        del options["target"]
     options |= experiment.network or {}
 
     method = experiment._method

@@ -15,7 +15,14 @@ import click
 
 from verify_rates._experiment.plain_runs import data_of_runs, warnings_on_runs
 from verify_rates._experiment.runs import clock_of_runs
-from verify_rates._experiment.times import describe_goal, describe_time, first_error, share_of, steps_to
+from verify_rates._experiment.times import (
+    describe_goal,
+    describe_time,
+    require_target,
+    steps_to,
+    target_of,
+    value_at_target,
+)
 from verify_rates._plots.history import draw_history, guarantees_figure
 from verify_rates._pricing.number_formats import format_number
 from verify_rates._support.lazy_imports import later
@@ -93,10 +100,11 @@ class Output:
     def show_runs(self, history: History, *, has_target: bool) -> int:
         clock, lines, times = clock_of_runs(history), [], {}
         if has_target:
-            measure, share = next(iter(history.values)), share_of(history)
-            needed = steps_to(history, measure, share * first_error(history, measure))
+            measure = next(iter(history.values))
+            target = require_target(target_of(history, measure))
+            needed = steps_to(history, measure, value_at_target(history, measure, target))
             seconds = clock.seconds_after(needed) if clock else None
-            lines.append(f"{describe_goal(measure, share)}: {describe_time(needed, seconds, history)}.")
+            lines.append(f"{describe_goal(measure, target)}: {describe_time(needed, seconds, history)}.")
             times = {"steps_to_target": {"simulated": needed}, "seconds_to_target": {"simulated": seconds}}
         if clock:
             steps = int(history.steps[-1])

@@ -382,6 +382,9 @@ class SideBySide(ArrayWorld):
     def loss_at(self, x: ndarray, held_out: bool) -> float:
         raise UsageError("only a run on data has a loss; a bound is about function_gap, grad_norm or distance.")
 
+    def accuracy_at(self, x: ndarray) -> float:
+        raise UsageError("only a run on data has an accuracy; a bound is about function_gap, grad_norm or distance.")
+
 
 for _word in ONE_BY_ONE:
     setattr(SideBySide, _word, partialmethod(SideBySide._one_by_one, _word))
