@@ -14,6 +14,8 @@ from verify_rates.problems.base import Family, Problem
 from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers.oracle import Oracle
 
+DATA = ("data", "held_out")  # options whose content counts, and not its source
+
 
 class _Opaque(Exception):
     """The problem is an object of the user's own class, so its content is not known."""
@@ -45,7 +47,7 @@ def _parts(problem: object) -> Iterator[object]:
             yield from _parts(inner)
     elif isinstance(problem, Problem) and type(problem).__module__.startswith("verify_rates."):
         options = dataclasses.fields(problem if isinstance(problem, Family) else Problem)
-        yield {option.name: getattr(problem, option.name) for option in options if option.name != "data"}
+        yield {option.name: getattr(problem, option.name) for option in options if option.name not in DATA}
         yield problem.name, problem.tensor_shapes, problem._accumulates
         yield problem.start
         yield from problem._content()

@@ -19,7 +19,7 @@ from verify_rates.solvers.oracle import Oracle
 with later():
     from verify_rates.solvers._caching.behaviour import behaviours_of
 
-NOT_DATA = ("start", "data", "weights")  # nothing is kept of the first, and the others are read only once
+NOT_DATA = ("start", "data", "held_out", "weights")  # nothing is kept of the first, and the others are read only once
 
 
 def require_unedited(problem: Oracle) -> None:

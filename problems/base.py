@@ -364,7 +364,8 @@ class Family(Problem):
         """How a pickle makes it again from built-in data.  A user's file may change, so its content travels."""
         options: dict = self._options()
         is_built_in = isinstance(options.get("data"), str) and options.get("sha256") == ""  # a file has its checksum
-        if not is_built_in or os.path.exists(str(options["data"])):
+        has_test_data = not isinstance(options.get("held_out"), float | None)
+        if not is_built_in or has_test_data or os.path.exists(str(options["data"])):
             return None
         kept = ("constants", "start", "_accumulates", "_as_given")
         return partial(type(self), **options), (), {name: vars(self)[name] for name in kept if name in vars(self)}

@@ -112,9 +112,14 @@ def has_held_out(problem: Oracle) -> bool:
     return bool(getattr(problem, "has_held_out", False))
 
 
+def prefers_held_out(problem: Oracle) -> bool:
+    """Whether its usual measure is the held-out loss.  A built-in linear model keeps the gap."""
+    return has_held_out(problem) and not getattr(problem, "_measures_gap", False)
+
+
 def usual_measure(problem: Oracle) -> str:
     """What a run records unless it is told otherwise."""
-    if has_held_out(problem):
+    if prefers_held_out(problem):
         return "held_out_loss"
     is_sum = hasattr(problem, "terms")
     return "function_gap" if is_sum or math.isfinite(problem.constants.f_star[0]) else "loss"

@@ -189,7 +189,9 @@ def names_in_problem(spec: Mapping[str, Any]) -> list[str]:
         terms = terms_of(given) if is_sum(given) else []
     with suppress(UsageError):  # one problem with its options
         terms += [_term("f", given)] if isinstance(given, str) else []
-    data = [spec.get("data"), *(term.options.get("data") for term in terms)]
+    all_options = [spec, *(term.options for term in terms)]
+    data = [options.get("data") for options in all_options]
+    data += [test for options in all_options if isinstance(test := options.get("held_out"), str)]
     files = [path for name in (given, *data) for path in paths_in(name)]  # a sweep passes its data as the name
     names = [given, *(term.kind for term in terms), *data, *files]
     return list(dict.fromkeys(str(name) for name in names if name is not None))

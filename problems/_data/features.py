@@ -81,14 +81,16 @@ def of_raw_columns(A: Rows, names: Sequence[str]) -> str:
     return f"{named} {'is' if len(raw) == 1 else 'are'} not standardised"
 
 
-def standardised(A: Rows) -> tuple[Rows, str]:
-    """Columns with the mean 0 and the variance 1 over all samples, and what was done.  A constant one stays."""
-    mean, deviation, _ = _columns(A)
+def standardised(A: Rows, training: Rows) -> tuple[Rows, str]:
+    """Return the columns after the change that gives those of ``training`` the mean 0 and the variance 1.
+
+    A constant one stays.  The text says what was done.
+    """
+    mean, deviation, _ = _columns(training)
     shift, scale = np.where(deviation > 0, mean, 0.0), np.where(deviation > 0, deviation, 1.0)
-    if isinstance(A, np.ndarray):
-        return (A - shift) / scale, "standardised"
-    if A.shape[0] * A.shape[1] <= MOST_CENTRED:
-        return (A.toarray() - shift) / scale, "standardised"
+    if isinstance(training, np.ndarray) or training.shape[0] * training.shape[1] <= MOST_CENTRED:
+        return ((A if isinstance(A, np.ndarray) else A.toarray()) - shift) / scale, "standardised"
+    A = sparse.csr_array(A)
     scaled = sparse.csr_array((A.data / scale[A.indices], A.indices, A.indptr), shape=A.shape)
     return scaled, "scaled to the variance 1 but not centred"
 

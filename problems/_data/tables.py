@@ -49,6 +49,7 @@ class Samples(NamedTuple):
     words: tuple[Words, ...] = ()  # further columns, which are not yet in A
     unusable: tuple[Unusable, ...] = ()  # columns for which the data will be refused
     dropped: tuple[str, ...] = ()
+    first_index: int | None = None  # the number of the first column of a LIBSVM file
 
 
 def separator_of(text: str) -> str | None:

@@ -11,7 +11,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.errors import UsageError
+from verify_rates.problems._classes import cross_entropies, numbered_labels, shares_of
 from verify_rates.problems._data.datasets import Dataset
 from verify_rates.problems._data.sharded_problem import Sharded
 from verify_rates.problems._rounding import gamma, up
@@ -59,20 +59,20 @@ class Network(Sharded, LocallySmooth):
     name: ClassVar[str] = "network"
     data: Any = "digits10"
     _usual_shards: ClassVar[str] = "label"
+    _has_classes: ClassVar[bool] = True
     hidden: int = 8
     initial: float = 1.0
 
     def _targets(self, found: Dataset) -> np.ndarray:
-        values, places = np.unique(found.y, return_inverse=True)
-        if not 2 <= len(values) <= MOST_CLASSES:
-            raise UsageError(f"a network needs 2 to {MOST_CLASSES} labels, but {found.name} has {len(values)}.")
-        self.classes = len(values)
-        return places.astype(float)
+        labels, self.classes = numbered_labels(found.y, MOST_CLASSES, "a network", found.name)
+        return labels
 
     def _prepare(self) -> None:
         self.hidden = number("hidden", self.hidden, 1, whole=True)
         self.initial = number("initial", self.initial, 0)
         self.A = self.A if isinstance(self.A, np.ndarray) else self.A.toarray()
+        if self._test and not isinstance(self._test.A, np.ndarray):
+            self._test = self._test._replace(A=self._test.A.toarray())
         self.features_in = self.A.shape[1]
         first, second = self.hidden * (self.features_in + 1), self.classes * (self.hidden + 1)
         self.d = first + second
@@ -91,16 +91,16 @@ class Network(Sharded, LocallySmooth):
         H = xp.tanh(xp.matmul(A, first[:, :-1].T) + first[:, -1])
         return H, xp.matmul(H, second[:, :-1].T) + second[:, -1]
 
+    def _scores(self, A: np.ndarray, x: np.ndarray) -> np.ndarray:
+        return self._forward(A, self._origin + x, np)[1]
+
+    def _losses(self, z: np.ndarray, y: np.ndarray) -> np.ndarray:
+        return cross_entropies(z, y)
+
     def value(self, x: np.ndarray) -> float:
         """``f(x)``."""
         w = self._origin + host(x)
-        logits = self._forward(self.A, w, np)[1]
-        top = logits.max(axis=1)
-        losses = (
-            top
-            + np.log(np.sum(np.exp(logits - top[:, None]), axis=1))
-            - logits[np.arange(len(top)), self.y.astype(int)]
-        )
+        losses = cross_entropies(self._forward(self.A, w, np)[1], self.y)
         return float(self._weights @ losses) + self.lam * float(w @ w) / 2
 
     @cached_property
@@ -111,8 +111,7 @@ class Network(Sharded, LocallySmooth):
     def _one(self, A: np.ndarray, marks: np.ndarray, w: np.ndarray, xp: ModuleType) -> np.ndarray:
         """Gradient of the mean loss of these samples, by the chain rule backwards."""
         H, logits = self._forward(A, w, xp)
-        shares = xp.exp(logits - xp.max(logits, axis=1, keepdims=True))
-        slopes = (shares / xp.sum(shares, axis=1, keepdims=True) - marks) / A.shape[0]
+        slopes = (shares_of(logits, xp) - marks) / A.shape[0]
         inner = xp.matmul(slopes, self._layers(w, xp)[1][:, :-1]) * (1 - H * H)
         parts = [
             xp.concat([xp.matmul(s.T, v), xp.sum(s, axis=0)[:, None]], axis=1) for s, v in ((inner, A), (slopes, H))
@@ -179,8 +178,7 @@ class Network(Sharded, LocallySmooth):
         def gradient(x: np.ndarray) -> np.ndarray:
             w = self._origin + x
             H, logits = self._forward(self.A, w, np)
-            shares = np.exp(logits - logits.max(axis=1, keepdims=True))
-            slopes = (shares / shares.sum(axis=1, keepdims=True) - self._marked) * self._weights[:, None]
+            slopes = (shares_of(logits) - self._marked) * self._weights[:, None]
             inner = slopes @ self._layers(w, np)[1][:, :-1] * (1 - H * H)
             parts = [np.hstack([s.T @ v, s.sum(axis=0)[:, None]]) for s, v in ((inner, self.A), (slopes, H))]
             return np.concatenate([part.ravel() for part in parts]) + self.lam * w

@@ -45,7 +45,7 @@ class RidgeDual(Sharded):
     ----------
     lam : of the primal, more than 0.
     data : as for ridge; targets are used as given.
-    batch : not supported.
+    batch, held_out : not supported.
 
     Errors: UsageError where lam is 0 or an option is out of range.
 
@@ -59,6 +59,8 @@ class RidgeDual(Sharded):
     _weighted: ClassVar[str] = "sample"
 
     def _targets(self, found: Dataset) -> np.ndarray:
+        if self.held_out is not None:
+            raise UsageError("ridge_dual has an unknown for each sample, so it takes no held_out; ridge does.")
         return found.y
 
     def _prepare(self) -> None:

@@ -384,19 +384,25 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     def _knows_f_star(self) -> bool:
         return math.isfinite(self.problem.constants.f_star[0])
 
+    @property
+    def _with_samples(self) -> Oracle:
+        """The problem, or the first term of a sum."""
+        is_sum = hasattr(self.problem, "terms")
+        return (cast(SumOracle, self.problem).base if is_sum else None) or self.problem
+
     def loss_at(self, x: ndarray, held_out: bool) -> float:
         """The training loss or the held-out loss of the mean model."""
         model = to_host(self.consensus(x))
         if not held_out:
             return self.problem.value(model)
-        if not has_held_out(self.problem):
+        if not has_held_out(self._with_samples):
             raise Unsupported(f"held_out_loss: {self.problem.name} has no held-out data; measure loss instead")
-        return cast(HasHeldOut, self.problem).held_out_value(model)
+        return cast(HasHeldOut, self._with_samples).held_out_value(model)
 
     def accuracy_at(self, x: ndarray) -> float:
         """The held-out accuracy of the mean model."""
-        problem = self.problem
-        if not hasattr(problem, "_held_out_accuracy"):
+        problem = self._with_samples
+        if not getattr(problem, "_has_classes", False):
             raise Unsupported(f"held_out_accuracy: {problem.name} predicts no classes; measure a loss instead")
         if not has_held_out(problem):
             raise Unsupported(f"held_out_accuracy: {problem.name} has no held-out data; give it the option held_out")

@@ -109,8 +109,13 @@ def in_place_of(earlier: Oracle, given: object, changes: Options) -> Oracle:
         name, _, named = split_spec(str(given), "problem")
         kind, written = found(name, problems(), "problem"), set(named)
     kept = _kept_data(earlier, kind) if isinstance(kind, str) and "data" not in {*written, *changes} else {}
-    if "data" in changes and isinstance(old := _family_of(earlier), Sharded):
+    old, new = _family_of(earlier), problems().get(kind) if isinstance(kind, str) else None
+    if "data" in changes and isinstance(old, Sharded):
         kept = old._reading
+    if isinstance(old, Sharded) and isinstance(new, type) and issubclass(new, Sharded):
+        has_same_data = "data" in kept or ("data" not in {*written, *changes} and old.data == new.data)
+        if has_same_data or isinstance(old.held_out, float):  # test data belong to their training data
+            kept["held_out"] = old.held_out
     if isinstance(given, str) and not ("data" in changes and _has_default_workers(earlier)):
         kept["n"] = earlier.n
     options = {name: value for name, value in kept.items() if name not in written} | dict(changes)

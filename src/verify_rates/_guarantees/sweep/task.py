@@ -34,7 +34,7 @@ SPLITS = {
     "client": "by client",
 }
 # The options of a problem that have their own words, or that only say how a file is read.
-WORDED_OPTIONS = {"n", "data", "batch", "standardise", "weights", "sha256", "zero_based"}
+WORDED_OPTIONS = {"n", "data", "batch", "standardise", "weights", "sha256", "zero_based", "held_out"}
 WORDED_FOR_TABLES = {"lam", "samples", "features", "shards", "alpha"}
 
 
@@ -103,6 +103,8 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
         yield f"the Dirichlet parameter {vars(problem)['alpha']:g}"
     if getattr(problem, "standardise", False):
         yield "standardised features"
+    if held_out := getattr(problem, "_held_out_in_words", ""):
+        yield held_out
     if differ_only_by_shifts(problem):
         yield "one Hessian for all workers"
     if has_weights(experiment.problem):

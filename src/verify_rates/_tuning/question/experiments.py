@@ -22,7 +22,7 @@ from verify_rates._tuning.question.task import gradient_spread
 from verify_rates.errors import UsageError
 from verify_rates.problems._digest import fingerprint_of
 from verify_rates.problems._gradient_accumulation import is_noisy
-from verify_rates.solvers._losses import has_held_out
+from verify_rates.solvers._losses import prefers_held_out
 from verify_rates.solvers.oracle import Oracle
 
 SHARED = ("sampled", "accumulate", "seeds", "seed", "target", "x0", "delays", "dtype")
@@ -98,7 +98,7 @@ def _question_of(experiment: Experiment, left_to_call: Collection[str]) -> dict[
         values |= {"collective": None, "encode": 0.0, "link": "fifo", "trace": None, "relative_bandwidth": None}
         values |= as_given(with_defaults(experiment.network, experiment._problem))
         own |= without_defaults(experiment.network)
-    values["measure"] = "held_out_loss" if has_held_out(experiment._problem) else "function_gap"  # as in simulate
+    values["measure"] = "held_out_loss" if prefers_held_out(experiment._problem) else "function_gap"  # as in simulate
     if experiment.measure is not None:  # compare itself sees that a task is an allocation
         place = values if "measure" in experiment._chosen else own
         place["measure"] = None if experiment.measure is gradient_spread else experiment.measure

@@ -22,7 +22,7 @@ from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import Dataset, get_data
 from verify_rates.problems._default_tasks import TARGETS, default_tasks
 from verify_rates.problems.families.language import Language
-from verify_rates.solvers._losses import has_held_out, require_error
+from verify_rates.solvers._losses import has_held_out, prefers_held_out, require_error
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._sums import is_sum
 from verify_rates.solvers._tensors import shapes_of
@@ -70,7 +70,7 @@ def read_tasks(
         convex = True in convexities and is_strongly_convex(problem)
         usual_target = TARGETS[True] if convex else getattr(problem, "_gradient_target", GRADIENT_TARGET)
         task = Task(problem, convex, usual_target if target is None else as_number(target, "target"), x0=x0)
-        is_model = has_held_out(problem) or bool(shapes_of(problem))  # it has held-out data, or layers
+        is_model = prefers_held_out(problem) or bool(shapes_of(problem))  # it has held-out data, or layers
         if measure is not None:
             task = _with_measure(task, measure)
         elif wants_loss or (is_model and target is None and not claimed):

@@ -1,0 +1,159 @@
+"""Test data for a problem on samples: a share of its own rows, or other data with the same columns.
+
+Both parts are raw here.  So the features can then be standardised by the training rows alone.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
+from numbers import Real
+
+import numpy as np
+
+from verify_rates._support.lazy_imports import later
+from verify_rates._support.lists import counted
+from verify_rates.errors import UsageError
+from verify_rates.problems._data.datasets import Dataset, Preparation, dataset, raw_data
+from verify_rates.problems._data.usage_report import listed
+
+with later():
+    from scipy import sparse
+
+OF_TABLES = ("label", "drop", "client")  # test data may lack the later ones of these columns
+
+
+def read_share(option: object) -> float | None:
+    """Return the share that the option ``held_out`` names; None if it names data.
+
+    >>> read_share("20%"), read_share(0.25), read_share("test.csv")
+    (0.2, 0.25, None)
+    """
+    share = float(option) if isinstance(option, Real) else None
+    if isinstance(option, str) and option.endswith("%"):
+        with suppress(ValueError):
+            share = float(option[:-1]) / 100
+    if share is not None and not 0 < share < 1:
+        raise UsageError(f"held_out is a share of the samples between 0 and 1, as 0.2, or test data, not {option!r}.")
+    return share
+
+
+def split(whole: Dataset, share: float, seed: int) -> tuple[Dataset, Dataset]:
+    """Return the training rows and the held-out rows.  Each client gives its share, but keeps a row."""
+    rows = len(whole.y)
+    clients = np.zeros(rows, int) if whole.clients is None else whole.clients
+    sizes = np.bincount(clients)
+    # Rounded one by one, small clients would all give nothing.
+    given = np.minimum(np.diff(np.round(share * np.cumsum(sizes)), prepend=0), sizes - 1)
+    shuffled = np.random.default_rng([seed, 4]).permutation(rows)
+    by_client = shuffled[np.argsort(clients[shuffled], kind="stable")]
+    is_held = np.empty(rows, bool)
+    is_held[by_client] = np.arange(rows) < np.repeat(np.cumsum(sizes) - sizes + given, sizes)
+    if not is_held.any():
+        raise UsageError(f"held_out = {share:g} takes none of the {rows} samples of {whole.name}; give a larger share.")
+    return _rows(whole, np.flatnonzero(~is_held)), _rows(whole, np.flatnonzero(is_held))
+
+
+def _rows(whole: Dataset, rows: np.ndarray) -> Dataset:
+    clients = None if whole.clients is None else whole.clients[rows]
+    return replace(whole, A=whole.A[rows], y=whole.y[rows], clients=clients)
+
+
+def read_test_data(given: object, training: Dataset, reading: Mapping[str, object], steps: Preparation) -> Dataset:
+    """Read them as the training data were read.  They will get the same ``steps``, and may ask for no others."""
+    test, own_steps = _read_like(given, reading)
+    if test._first_index is not None:  # a LIBSVM file may lack the first columns or the last
+        first = test._first_index if training._first_index is None else training._first_index
+        if (first, training.A.shape[1]) != (test._first_index, test.A.shape[1]):
+            test = _in_columns(given, training, zero_based=first == 0)
+    for name, own, wanted in zip(Preparation._fields, own_steps, steps, strict=True):
+        if own not in (None, wanted):
+            raise UsageError(f"held_out gets the option {name} of the training data; give it only there.")
+    if any(one.scaling or one.has_intercept for one in (training, test)):
+        raise UsageError(
+            "with test data, give both sets as they are; the problem's options standardise and intercept treat both."
+        )
+    return test
+
+
+def _read_like(given: object, reading: Mapping[str, object]) -> tuple[Dataset, Preparation]:
+    """The test data need not be a table, or have the columns that training leaves out."""
+    names = [name for name in OF_TABLES if reading.get(name) is not None]
+    try:
+        return raw_data(given, {name: reading[name] for name in names})
+    except UsageError as error:
+        for count in reversed(range(len(names))):
+            with suppress(UsageError):
+                return raw_data(given, {name: reading[name] for name in names[:count]})
+        raise UsageError(f"held_out: {error}") from None
+
+
+def _in_columns(given: object, training: Dataset, *, zero_based: bool) -> Dataset:
+    features = training.A.shape[1]
+    try:
+        return raw_data(given, {"features": features, "zero_based": zero_based})[0]
+    except UsageError as error:
+        raise UsageError(f"held_out must fit the {features} features of {training.name}: {error}") from None
+
+
+def like_training(test: Dataset, training: Dataset, *, has_classes: bool) -> Dataset:
+    """Return the test data with the columns of the training data, and with their numbers for the labels."""
+    if test.label and training.label and test.columns and training.columns and test.label != training.label:
+        raise UsageError(f"held_out has the label {test.label!r}, but {training.name} has {training.label!r}.")
+    test = _with_columns(test, training)
+    return replace(test, y=_labels(test, training)) if has_classes or test.classes or training.classes else test
+
+
+def _with_columns(test: Dataset, training: Dataset) -> Dataset:
+    """Named columns may come in any order.  A column of words may lack some of them, or have others."""
+    if not (test.columns and training.columns):
+        if test.categories or training.categories:
+            raise UsageError("columns of words need a header, in both held_out and the training data.")
+        if (own := test.A.shape[1]) != (wanted := training.A.shape[1]):
+            raise UsageError(
+                f"held_out has {counted(own, 'feature')}, but {training.name} has {wanted}; give it the same."
+            )
+        return test
+    if test.columns == training.columns:
+        return test
+    of_words = tuple(f"{name} = " for name in training.categories if name in test.categories)
+    for verb, first, second in (("lacks", training, test), ("has", test, training)):
+        if other := _other_columns(first, second, of_words):
+            raise UsageError(
+                f"held_out {verb} the column{'s' * (len(other) > 1)} {listed(other)}, unlike {training.name}; "
+                "give both the same columns."
+            )
+    places = {name: k for k, name in enumerate(training.columns)}
+    if len(places) < len(training.columns) or len(set(test.columns)) < len(test.columns):
+        raise UsageError("two columns have the same name, so held_out needs those of the training data in their order.")
+    old = [k for k, name in enumerate(test.columns) if name in places]
+    new = [places[test.columns[k]] for k in old]
+    moved = test.A @ sparse.csr_array((np.ones(len(old)), (old, new)), shape=(len(test.columns), len(places)))
+    unseen = [repr(name) for name in test.columns if name not in places]
+    account = test.account.warning(*[f"the training data lack {listed(unseen)}, so it has no feature"] * bool(unseen))
+    return replace(test, A=dataset(test.name, moved, test.y).A, columns=training.columns, account=account)
+
+
+def _other_columns(first: Dataset, second: Dataset, of_words: tuple[str, ...]) -> list[str]:
+    """Return the columns that only the first data have, as their table names them."""
+    known = set(second.columns)
+    features = [name for name in first.columns if name not in known and not name.startswith(of_words)]
+    columns = (next((one for one in first.categories if name.startswith(f"{one} = ")), name) for name in features)
+    return list(map(repr, dict.fromkeys(columns)))
+
+
+def _labels(test: Dataset, training: Dataset) -> np.ndarray:
+    values, places = np.unique(test.y, return_inverse=True)
+    known = np.unique(training.y)
+    numbers = dict(zip(_names(training, known), known.tolist(), strict=True))
+    names = _names(test, values)
+    if unknown := [repr(name) for name in names if name not in numbers]:
+        raise UsageError(
+            f"held_out has the label {unknown[0]}, but those of {training.name} are {listed(list(map(repr, numbers)))}."
+        )
+    return np.array([numbers[name] for name in names])[places]
+
+
+def _names(data: Dataset, labels: np.ndarray) -> list[str]:
+    return [data.classes[int(label)] if data.classes else f"{label + 0.0:.15g}" for label in labels]
