@@ -21,6 +21,7 @@ from verify_rates.theory._typeset.captions import format_value
 def make_tables(records: Sequence[Record], *, has_proofs: bool) -> dict[str, Table]:
     """Return a table for each quantity that is timed, by its title.  Mostly there is one."""
     is_tuned = any(record.was_tuned for record in records)
+    has_proofs &= any(record.checked.has_proofs for record in records)  # an accuracy has none
     groups: dict[str, list[Record]] = {}
     for record in records:
         groups.setdefault(_write_title(record, is_tuned=is_tuned), []).append(record)
