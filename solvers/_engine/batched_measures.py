@@ -33,13 +33,14 @@ Waiting = tuple[np.ndarray, np.ndarray]  # a model, and the place for its measur
 
 
 class LinearModel(Protocol):
-    """What ``problems/families/glm.py`` offers for many points at once."""
+    """What ``glm.py`` and ``softmax.py`` of the families offer for many points at once."""
 
     A: np.ndarray
     y: np.ndarray
     batch: int
     lam: float
     bounded: bool  # the regulariser is not lam/2 ||x||^2
+    _outputs: int  # the scores of one sample
     _draws_rows: bool
     _stays_sparse: bool
     _as_bits: bool

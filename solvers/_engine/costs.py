@@ -22,6 +22,7 @@ from verify_rates.solvers.oracle import Oracle
 PROX_GRADIENTS = 25  # that solve one proximal step
 LOOPS_OF_A_MODEL = 3  # a gradient of any other model takes as many calls as so many of a linear one
 TOKEN_WEIGHTS = 700  # a sample without features, such as a token, reads only a part of a large model
+FURTHER_OUTPUT = 0.25  # of the time of a sample's first score; the others find it in the cache
 _OF_BUSY_WORKERS = ("workers", "loops", "samples", "dense", "sparse", "packed")  # counts that idle workers lower
 
 
@@ -187,9 +188,10 @@ def _with_linear_samples(
         work = work._replace(sparse_batches=work.workers)
     else:
         work, is_dense = work._replace(batches=_calls(seeds, layout)), True  # from a dense copy
+    passes = work.samples * (1 + FURTHER_OUTPUT * (problem._outputs - 1))
     if is_dense:
-        return work._replace(dense=work.samples * problem.A.shape[1])
-    stored = work.samples * problem.A.size / len(problem.y)
+        return work._replace(dense=passes * problem.A.shape[1])
+    stored = passes * problem.A.size / len(problem.y)
     is_packed = problem._even or problem._fits_bits  # on any processor, so that all choose the same engine
     return work._replace(packed=stored) if is_packed else work._replace(sparse=stored)
 
@@ -203,5 +205,7 @@ def record_work(plan: Plan, seeds: int, layout: Layout | None = None) -> Work:
         return work._replace(hessian=models * plan.n * plan.d**2)
     samples = _all_samples(problem)
     if hasattr(problem, "_values_at"):
-        return work._replace(measured=models * samples, measured_entries=models * cast(LinearModel, problem).A.size)
+        linear = cast(LinearModel, problem)
+        scores = models * linear._outputs
+        return work._replace(measured=scores * samples, measured_entries=scores * linear.A.size)
     return work._replace(measured=models * samples, dense=models * samples * _width(problem))

@@ -34,7 +34,7 @@ def stretch_of(plan: Plan, graphs: list[Graph]) -> int:
     problem = cast(LinearModel, plan.problem)
     if not problem._stays_sparse or problem.bounded or has_weights(plan.problem) or plan.size > MOST_VECTORS * plan.d:
         return 0
-    if not all(_is_linear(graph) and _reads_one_mean(graph) for graph in graphs):
+    if problem._outputs > 1 or not all(_is_linear(graph) and _reads_one_mean(graph) for graph in graphs):
         return 0
     entries = plan.n * problem.batch * max(1, problem.A.size / len(problem.y))
     return int(plan.d / (COLUMNS_AN_ENTRY * entries))

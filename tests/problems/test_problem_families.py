@@ -26,6 +26,7 @@ RTOL_DIFFERENCE = (
 H = 2e-3
 
 SMALL = {"rows": np.random.default_rng(6).normal(size=(18, 3)).round(2).tolist(), "y": [0, 1, 2] * 6}
+THIN = {"rows": np.where(np.eye(3)[np.arange(18) // 6], SMALL["rows"], 0).tolist(), "y": SMALL["y"]}
 WIDE = {"rows": np.random.default_rng(7).normal(size=(4, 9)).round(2).tolist(), "y": [1.0, -2.0, 0.5, 3.0]}
 
 SPECS = [
@@ -65,6 +66,9 @@ SPECS = [
     {"name": "network", "n": 2, "data": SMALL, "hidden": 3, "shards": "homogeneous", "sigma2": 0.1},
     {"name": "ridge_dual", "n": 3, "data": SMALL, "lam": 0.1, "shards": "label", "sigma2": 0.1},
     {"name": "ridge_dual", "n": 2, "data": WIDE, "lam": 0.5},
+    {"name": "softmax", "n": 3, "data": SMALL, "lam": 0.05, "batch": 3, "shards": "label"},
+    {"name": "softmax", "n": 2, "data": THIN, "lam": 0.1, "batch": 70},
+    {"name": "softmax", "n": 1, "data": SMALL, "lam": 0.0, "sigma2": 0.1},
 ]
 
 

@@ -11,14 +11,14 @@ import math
 from collections.abc import Iterable
 
 from verify_rates._support.significant_digits import round_to_digits
-from verify_rates.problems.families.glm import DataProblem
+from verify_rates.problems.families.glm import _LinearProblem
 from verify_rates.solvers.oracle import Oracle
 
 MAX_CONDITION = 1000  # there, two methods take about half a minute even on a small table
 
 
 def warn_of_slow_tuning(problems: Iterable[Oracle]) -> None:
-    raw = (one for one in problems if isinstance(one, DataProblem) and one._has_raw_columns)
+    raw = (one for one in problems if isinstance(one, _LinearProblem) and one._has_raw_columns)
     if problem := next(filter(_is_ill_conditioned, raw), None):
         logging.getLogger("verify_rates").warning(
             "warning: with the raw columns of %s, L is %s, so tuning may take minutes and stop at its limit of work.",
@@ -27,7 +27,7 @@ def warn_of_slow_tuning(problems: Iterable[Oracle]) -> None:
         )
 
 
-def _is_ill_conditioned(problem: DataProblem) -> bool:
+def _is_ill_conditioned(problem: _LinearProblem) -> bool:
     # Without strong convexity, the regulariser still sets the least curvature that the runs must resolve.
     L, curvature = problem.constants.L, max(problem.constants.mu, problem.lam)
     return math.isfinite(L) and curvature < L / MAX_CONDITION

@@ -94,6 +94,10 @@ WITH_FEW_METHODS = {
         {"data": (BINARY, LABELS), "n": 3, "lam": 0.1, "batch": 4},
         {"data": (DENSE, LABELS), "n": 3, "lam": 0.1},
     ],
+    "softmax": [
+        {"data": (BINARY, np.arange(len(BINARY)) % 3), "n": 3, "lam": 0.1, "batch": 4},
+        {"data": (DENSE, np.arange(len(DENSE)) % 3), "n": 3, "lam": 0.1},
+    ],
     "svm": [{"data": (BINARY, LABELS), "n": 3, "lam": 0.1, "batch": 4}, {"data": (DENSE, LABELS), "n": 3, "lam": 0.1}],
 }
 FEW = {"gd": None, "ef_sgd": "topk(k=2)", "gossip_sgd": None}
@@ -276,7 +280,7 @@ def test_a_step_that_is_compiled_alone_agrees_too(name, without_graphs):
     assert difference(run(engine="numpy"), alone) < AGREE
 
 
-@pytest.mark.exhaustive(in_ci=["low_rank_quadratic", "sigmoid", "svm"])
+@pytest.mark.exhaustive(in_ci=["low_rank_quadratic", "sigmoid", "softmax", "svm"])
 @pytest.mark.parametrize("name", WITH_FEW_METHODS)
 def test_numpy_and_numba_agree_on_every_family(name):
     for options in WITH_FEW_METHODS[name]:

@@ -21,6 +21,7 @@ LOSSES = {
     "nonconvex_logistic": "logistic regression with a nonconvex regulariser",
     "ridge": "ridge regression",
     "sigmoid": "classification with the sigmoid loss",
+    "softmax": "multinomial logistic regression",
     "svm": "a support vector machine",
     "network": "a small neural network",
     "language": "a small language model",
