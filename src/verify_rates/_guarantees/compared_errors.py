@@ -1,12 +1,17 @@
-"""Choose the error by which the settings of a sweep are tuned and drawn.  Rivals need the same one."""
+"""Choose the error by which the settings of a sweep are tuned and drawn.  Rivals need the same one.
+
+An accuracy is timed beside the bounds, which are about the training objective.
+"""
 
 from __future__ import annotations
 
 import math
+from dataclasses import replace
 
 from verify_rates._experiment.runs import setup_of
-from verify_rates._experiment.times import ERRORS
-from verify_rates._guarantees.result import Guarantees
+from verify_rates._experiment.times import ERRORS, target_of
+from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates.solvers._losses import rises
 
 
 def choose_compared_errors(answers: Guarantees) -> dict[str, str]:
@@ -29,3 +34,22 @@ def choose_compared_errors(answers: Guarantees) -> dict[str, str]:
         else:
             errors[name] = "function_gap" if constants.convex or constants.mu >= 0 else "grad_norm"
     return errors
+
+
+def of_accuracy(answer: Guarantee) -> Guarantee | None:
+    """Return the runs that were asked for, without any bound, if their first measure is an accuracy."""
+    if rises(answer._timed_measure):
+        return answer
+    if answer._lacks_asked_records or not rises(next(iter(answer._as_asked.values), "")):
+        return None
+    runs = replace(answer._as_asked, setup=replace(setup_of(answer._as_asked), experiment=answer.experiment))
+    kept: dict = {"_finding": answer._finding, "_memory": answer._memory}
+    return Guarantee(
+        runs, "the bounds are about the training objective", _may_run_covered=False, _has_proofs=False, **kept
+    )
+
+
+def with_asked_target(answer: Guarantee, target: object = None) -> Guarantee:
+    """Return the runs that the user's target is about.  That of an accuracy is none for the bounds."""
+    runs = of_accuracy(answer)
+    return runs if runs and not math.isnan(target_of(runs.history, runs._timed_measure, target)) else answer

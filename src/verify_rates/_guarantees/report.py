@@ -11,8 +11,9 @@ from verify_rates._experiment import caveats
 from verify_rates._experiment.runs import is_random
 from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.claim_bounds import name_bound
+from verify_rates._guarantees.compared_errors import of_accuracy
 from verify_rates._guarantees.result import Guarantee
-from verify_rates._guarantees.timing import STAYS, Timing, of_accuracy
+from verify_rates._guarantees.timing import STAYS, Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._pricing.messages import Messages, Sparsifier
 from verify_rates._support import views
