@@ -116,3 +116,10 @@ def test_compiled_runs_have_the_same_accuracy_beside_other_measures(experiment, 
     for field in ("values", "means", "best", "at_average"):
         for name, values in getattr(plain, field).items():
             np.testing.assert_allclose(getattr(compiled, field)[name], values, rtol=1e-9, atol=1e-15)
+
+
+@pytest.mark.slow
+def test_a_sweep_names_the_accuracy_as_its_target(experiment):
+    answers = vr.guarantee(experiment.replace(steps=8), over={"H": [1, 2]}, prove=False)
+    for text in (str(answers), answers.caption(of="latex"), answers.caption("H", of="plot")):
+        assert "a held-out accuracy of 15 %" in text

@@ -6,13 +6,14 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 import numpy as np
 
-from verify_rates._experiment.times import format_target, name_error
+from verify_rates._experiment.times import describe_target, format_target, name_error
 from verify_rates._experiment.varied_values import AMOUNTS, format_amount
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import counted, either
 from verify_rates.errors import UsageError
+from verify_rates.solvers._losses import rises
 from verify_rates.theory._typeset.captions import equation, label_as_prose
 from verify_rates.theory._typeset.label_formulas import find_formulas
 
@@ -21,6 +22,8 @@ SPLITS = {"iid": "IID data", "label": "non-IID data", "dirichlet": "Dirichlet sp
 
 
 def name_goal(records: Sequence[Record]) -> str:
+    if any(rises(one.measure) for one in records):
+        return either(describe_target(one.measure, one.target) for one in records)
     amounts = (format_target(one.target) for one in records)
     return f"{either(amounts)} of the initial {either(name_error(one.measure) for one in records)}"
 

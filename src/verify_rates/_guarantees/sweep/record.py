@@ -95,7 +95,7 @@ class Record:
     mixing : the weights and the spectral gap of a fixed graph.
     given : the hyper-parameters as the user has typed them.
     compared_measure : the error for which it is tuned, and which ``plot_errors`` draws.
-    target : a fraction of the initial error.
+    target : a fraction of the initial error, or an accuracy.
     model_size : that of the timed model, whose bits are counted; empty without a network.
     network : phrases on all that the seconds assume, but for what the sweep varies; none without a network.
     tuned : None if no tuning was asked for.
