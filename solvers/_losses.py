@@ -59,7 +59,7 @@ def held_out_loss(s: _State, w: _Run, h: object) -> float:
 
 
 def held_out_accuracy(s: _State, w: _Run, h: object) -> float:
-    """The share of the held-out labels that the mean model gets right."""
+    """``right labels / all labels`` (on the held-out data, at the mean model)."""
     return w.accuracy_at(s.x)
 
 

@@ -99,10 +99,24 @@ def _in_columns(given: object, training: Dataset, *, zero_based: bool) -> Datase
 
 def like_training(test: Dataset, training: Dataset, *, has_classes: bool) -> Dataset:
     """Return the test data with the columns of the training data, and with their numbers for the labels."""
+    test = _spelt_like(test, training)
     if test.label and training.label and test.columns and training.columns and test.label != training.label:
         raise UsageError(f"held_out has the label {test.label!r}, but {training.name} has {training.label!r}.")
     test = _with_columns(test, training)
     return replace(test, y=_labels(test, training)) if has_classes or test.classes or training.classes else test
+
+
+def _spelt_like(test: Dataset, training: Dataset) -> Dataset:
+    """The two headers may differ in their capitals."""
+    names = {*training.categories, *(name for name in training.columns if " = " not in name), training.label}
+    known = {name.casefold(): name for name in sorted(names)}
+
+    def spelt(name: str) -> str:
+        column, sign, word = name.partition(" = ")
+        return name if column in names else known.get(column.casefold(), column) + sign + word
+
+    columns, categories = tuple(map(spelt, test.columns)), tuple(map(spelt, test.categories))
+    return replace(test, label=spelt(test.label), columns=columns, categories=categories)
 
 
 def _with_columns(test: Dataset, training: Dataset) -> Dataset:

@@ -84,9 +84,15 @@ def test_a_share_must_take_some_rows_and_leave_some(share):
 
 
 def test_columns_and_words_are_matched_by_their_names(files):
-    problem = files(TRAINING, "y,home,age\nyes,rent,7\nno,tent,8\nyes,rent,9\nno,tent,10\n")
+    problem = files(TRAINING, "Y,Home,AGE\nyes,rent,7\nno,tent,8\nyes,rent,9\nno,tent,10\n")
     assert problem._test.A.tolist() == [[7, 0, 0, 1], [8, 0, 0, 0], [9, 0, 0, 1], [10, 0, 0, 0]]
     assert problem._test.y.tolist() == [problem.y[1], problem.y[0]] * 2
+
+
+def test_a_test_row_that_is_left_out_is_named(files):
+    problem = files("a,y\n1,0\n3,1\n", "a,y\n1,0\n,1\n2,1\n3,1\n")
+    assert len(problem._test.y) == 3
+    assert "in the held-out data, line 3 of test.txt" in problem.data_read
 
 
 def test_test_data_are_read_like_the_training_data(files):

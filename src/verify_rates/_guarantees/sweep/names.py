@@ -22,6 +22,8 @@ SPLITS = {"iid": "IID data", "label": "non-IID data", "dirichlet": "Dirichlet sp
 
 
 def name_goal(records: Sequence[Record]) -> str:
+    if all(rises(one.measure) for one in records) and len({one.measure for one in records}) == 1:
+        return f"a {name_error(records[0].measure)} of {either(format_target(one.target) for one in records)}"
     if any(rises(one.measure) for one in records):
         return either(describe_target(one.measure, one.target) for one in records)
     amounts = (format_target(one.target) for one in records)
