@@ -25,6 +25,7 @@ from verify_rates._plots.guarantees import errors
 
 pytestmark = pytest.mark.slow
 PLAIN = vr.Experiment("gd(lr=0.1)", "quadratic(n=2, d=8)", steps=4, engine="numpy")
+LOSS = PLAIN.replace(problem="quadratic(n=2, d=8, sigma2=1)", measure=["loss", "distance"], seeds=3)
 METHODS = ["gd", "local_sgd(H=2)", "delayed_sgd(tau=1)"]
 FORMS = {
     "one setting": {"seed": [0]},
@@ -33,7 +34,6 @@ FORMS = {
     "one method with two ratios": {"method": ["ef_sgd(delta=0.25)", "ef_sgd(delta=1)"]},
     "one method with two graphs": {"method": [("gossip_sgd", {"topology": name}) for name in ("ring", "complete")]},
     "methods and graphs": {"method": ["gossip_sgd", "gradient_tracking"], "topology": ["ring", "complete"]},
-    "many latencies": {"method": METHODS[:2], "latency": "1ms:1s:12"},
     "methods that read alike": {"method": ["gd", "sgd", ("gd", {"seeds": 2})]},
     "named methods": {"method": {"+ momentum": "heavy_ball(beta=0.5)", "5 % of $1_a$": "gd"}},
     "compressors": {"method": ["ef_sgd"], "compressor": ["topk:1", "randk:2", "sign"]},
@@ -79,9 +79,9 @@ def interrupted(answers, generator):
     return Guarantees(*parts, tuple(name for name in answers if name not in kept))
 
 
-def make_sweep(over, monkeypatch, *, seed=0, is_tuned=True, is_interrupted=False):
+def make_sweep(over, monkeypatch, *, seed=0, is_tuned=True, is_interrupted=False, experiment=PLAIN):
     generator = random.Random(f"{list(over)} {seed}")
-    answers = vr.guarantee(PLAIN, over=over, prove=False, tune=False, jobs=1)
+    answers = vr.guarantee(experiment, over=over, prove=False, tune=False, jobs=1)
     answers = interrupted(answers, generator) if is_interrupted else answers
     records = [with_random_results(one, generator) if is_tuned else one for one in records_of(answers)]
     for module in (caption, errors, latex, rows, text):
@@ -96,10 +96,11 @@ def looks_in(figure):
     return {name.get_text().replace(r"\$", "$"): to_hex(mark.get_color()) for name, mark in entries}
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize(("seed", "experiment"), [*((seed, PLAIN) for seed in range(4)), (0, LOSS), (2, LOSS)])
 @pytest.mark.parametrize("form", FORMS)
-def test_every_sweep_can_be_written(form, seed, monkeypatch, tmp_path):
-    answers, records = make_sweep(FORMS[form], monkeypatch, seed=seed, is_tuned=seed > 0, is_interrupted=seed > 1)
+def test_every_sweep_can_be_written(form, seed, experiment, monkeypatch, tmp_path):
+    options = {"seed": seed, "is_tuned": seed > 0, "is_interrupted": seed > 1, "experiment": experiment}
+    answers, records = make_sweep(FORMS[form], monkeypatch, **options)
     captions = [answers.caption(of=of) for of in ("plot_errors", "latex", "setup")]
     captions += [answers.caption(x, of="plot") for x in ("steps", *FORMS[form])]
     table = answers.latex()
@@ -149,6 +150,15 @@ def test_every_sweep_can_be_drawn(form, is_interrupted, monkeypatch):
         if curves_are_rivals and len(looks) > 1:
             assert list(entries.values())[: len(looks)] == list(looks.values())
             assert all(entry.startswith(name) for entry, name in zip(entries, looks, strict=False))
+
+
+@pytest.mark.parametrize("form", ["one setting", "schedules", "a grid of values", "named networks and tasks"])
+def test_the_last_values_of_a_sweep_can_be_drawn(form, monkeypatch):
+    answers, _ = make_sweep(FORMS[form], monkeypatch, is_tuned=False, is_interrupted=True, experiment=LOSS)
+    panels = answers.plot(x=list(FORMS[form])[-1], caption=False).axes
+    for panel, measure in zip(panels, LOSS.measure, strict=True):
+        drawn = sorted(value for line in panel.lines for value in line.get_ydata())
+        assert drawn == sorted(answers.to_frame()[f"last_{measure}"])
 
 
 def test_a_method_has_shades_of_its_colour_on_several_networks(monkeypatch):

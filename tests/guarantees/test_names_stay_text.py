@@ -7,7 +7,9 @@ import pytest
 from with_tex import compiled
 
 import verify_rates as vr
+from verify_rates._experiment.caveats import Caveat, Kind
 from verify_rates._guarantees.grid import read_settings
+from verify_rates._guarantees.sweep import setting_caveats
 from verify_rates._guarantees.sweep.task import Task, describe_data
 from verify_rates._support.csv_text import as_csv
 from verify_rates.theory._typeset import label_formulas
@@ -59,12 +61,17 @@ def test_a_formula_that_could_run_or_break_is_not_passed_on(formula):
 
 
 @pytest.mark.slow
-def test_a_labels_formula_stands_in_the_table_and_the_captions(sweep):
+def test_a_labels_formula_stands_in_the_table_and_the_captions(sweep, monkeypatch):
     labels = [r"EF21$^+$ with a long name and $\gamma_t = 1/\sqrt{t}$"]
     table, caption = sweep.latex(labels=labels), sweep.caption(labels=labels, of="plot_errors")
     for text in (table, table.markdown, caption, caption.latex(), pickle.loads(pickle.dumps(caption)).latex()):
         assert "EF21$^+$" in text and r"$\gamma_t = 1/\sqrt{t}$" in text
     assert "$^2$" not in table + caption.latex()  # a name in `over` is no label
+
+    def warn(setting):  # a picture names only the settings that have warnings
+        return [Caveat(Kind.DATA, f"beware of number {list(sweep).index(setting.name)}", is_warning=True)]
+
+    monkeypatch.setattr(setting_caveats, "_find_idle_options", warn)
     drawn = sweep.plot_errors(x="steps", labels=labels).get_supxlabel()
     assert "EF21$^+$" in drawn and r"\$^2\$" in drawn
 

@@ -73,9 +73,11 @@ def test_without_proofs_nothing_is_proved_and_nothing_passes(monkeypatch):
 def test_each_curve_meets_the_target_at_the_cost_in_its_row(unproved):
     figure, frame = unproved.plot_errors(), unproved.to_frame()
     assert [text.get_text() for text in figure.legends[0].get_texts()] == ["SGD", "Local SGD", "EF-SGD"]
-    assert words(figure.get_supxlabel()) == unproved.caption(of="plot_errors")
+    assert words(figure.get_supxlabel()) == unproved.caption(of="plot_errors", setup=False)
     for axes, unit in zip(figure.axes, ("rounds", "bits"), strict=True):
         *curves, target = axes.lines
+        rings = [tuple(ring.get_offsets()[0]) for ring in axes.collections]
+        assert rings == [(cost, target.get_ydata()[0]) for cost in frame[f"tuned_{unit}"]]
         for curve, cost in zip(curves, frame[f"tuned_{unit}"], strict=True):
             costs, errors = curve.get_data()
             assert costs[np.argmax(errors <= target.get_ydata()[0])] == pytest.approx(cost, rel=0.02)
@@ -86,7 +88,7 @@ def test_each_network_has_a_panel_of_seconds_with_bands_and_bounds(timed):
     assert [axes.get_title() for axes in figure.axes] == ["", *NETWORKS]
     run, _, target, bound, _ = figure.axes[2].lines
     seconds, values = bound.get_data()
-    assert len(figure.axes[2].collections) == 2 and run.get_label() == "baseline"
+    assert len(figure.axes[2].collections) == 2 + 2 and run.get_label() == "baseline"
     assert bound.get_color() == run.get_color() == (1, 0, 0, 1)
     assert seconds[np.argmax(values <= target.get_ydata()[0])] == pytest.approx(
         timed.to_frame()["proved_seconds"].iloc[1]
@@ -375,13 +377,37 @@ def test_a_task_that_hides_the_drift_is_warned_of(common):
     assert ("Warning for local_sgd(H=8): the workers share one Hessian" in words(answers)) == common
 
 
-def test_all_bands_cover_the_same_number_of_seeds():
-    e = PLAIN.replace(problem="quadratic(n=2, sigma2=1)", lr=0.5, steps=40)
-    answers = vr.guarantee(e, over={"method": [("gd", {"seeds": 3}), ("gd", {"seeds": 12})]}, prove=False)
+def test_a_band_lies_between_the_quartiles_and_a_noisy_line_is_solid():
+    e = PLAIN.replace(problem="quadratic(n=2, sigma2=1)", lr=0.5, steps=40, every=1)
+    answers = vr.guarantee(e, over={"method": [("gd", {"seeds": 5}), ("gd", {"seeds": 13})]}, prove=False)
     (panel,) = answers.plot_errors(x="steps").axes
-    few, many = (band.get_paths()[0].vertices for band in panel.collections)
-    assert few == pytest.approx(many)
-    assert "means over 3 or 12 seeds, and bands show the range of the first 3." in answers.caption()
+    for band, answer, quarter in zip(panel.collections, answers.values(), (1, 3), strict=True):
+        corners, last = band.get_paths()[0].vertices, np.sort(answer.history.values["distance"][:, -1])
+        assert sorted(set(corners[corners[:, 0] == 40, 1])) == pytest.approx(last[[quarter, 3 * quarter]])
+    assert {line.get_linestyle() for line in panel.lines} == {"-"}
+    assert "means over 5 or 13 seeds, with bands between the quartiles." in answers.caption()
+
+
+def test_curves_of_very_different_lengths_begin_at_their_common_start():
+    answers = vr.guarantee(PLAIN.replace(lr=0.1, steps=64), over={"method": ["gd", "local_sgd(H=16)"]}, prove=False)
+    for panel in answers.plot_errors().axes:
+        (start,) = {tuple(line.get_xydata()[0]) for line in panel.lines}
+        assert panel.get_xscale() == "symlog" and start[0] == panel.get_xlim()[0] == 0
+
+
+def closeness(s, w, h):
+    return 1 / (0.01 + vr.sqnorm(w, s.x - vr.optimum(w)))
+
+
+@pytest.mark.parametrize("rate", [0.5, None])
+def test_each_measure_has_a_panel_and_a_rising_one_stays_in_view(rate):
+    e = PLAIN.replace(problem="quadratic(n=2, d=4, mu=0.5)", measure=["distance", closeness], steps=30, lr=rate)
+    answers = vr.guarantee(e, over={"method": ["gd", "local_sgd(H=2)"]}, prove=False)
+    falling, rising = answers.plot_errors(x="steps").axes
+    assert (falling.get_yscale(), rising.get_yscale(), rising.get_ylabel()) == ("log", "linear", "closeness")
+    assert all(99 < line.get_ydata()[-1] < rising.get_ylim()[1] for line in rising.lines)
+    assert "The squared distance and closeness of" in answers.caption(of="plot_errors")
+    assert answers.plot_errors(x="steps", ax=Figure().subplots()).axes[0].get_yscale() == "log"
 
 
 def test_a_caption_names_a_cold_start_and_each_tuned_value():

@@ -8,10 +8,20 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 
+from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import setup_of
 from verify_rates._experiment.times import ERRORS, target_of
 from verify_rates._guarantees.result import Guarantee, Guarantees
-from verify_rates.solvers._losses import rises
+from verify_rates.solvers._losses import LOSSES, rises
+
+
+def asks_for_last_value(asked: Experiment) -> bool:
+    """Papers report a loss or an accuracy after a fixed budget, so that is what steps without a target ask for."""
+    first = asked.measure[0] if isinstance(asked.measure, tuple) and asked.measure else asked.measure
+    is_given = asked.steps is not None and not asked._chosen & {"steps", "measure"}
+    return (
+        is_given and not asked._has_target and (first in LOSSES if isinstance(first, str) else first in LOSSES.values())
+    )
 
 
 def choose_compared_errors(answers: Guarantees) -> dict[str, str]:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable
 from dataclasses import replace
 from typing import NamedTuple, cast
 
@@ -19,9 +18,9 @@ from verify_rates._runs import repeated
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
 from verify_rates.solvers._engine.run_cache import keeping_runs
+from verify_rates.solvers._losses import rises
 
 MOST_DRAWN = 32  # seeds of a tuned curve, which has far more records than a measured time
-BAND_SEEDS = 8  # the most whose range a tuned curve shows
 
 
 class Drawn(NamedTuple):
@@ -33,22 +32,25 @@ class Drawn(NamedTuple):
     is_untuned: bool  # its learning rate is neither tuned nor given
 
 
-def choose_drawn(answer: Guarantee, record: Record) -> Drawn:
+def choose_drawn(answer: Guarantee, record: Record) -> list[Drawn]:
+    """Return one for each of the user's measures."""
     asked, tuned = record.setting.experiment, record.tuned
     has_own_measure = asked.measure is not None and "measure" not in asked._chosen
-    is_tuned = bool(tuned and tuned.values and tuned.seeds)
+    is_tuned = bool(tuned and tuned.values and tuned.seeds and (tuned.chosen or not record.leads_with_last))
     seeds = min(tuned.seeds, MOST_DRAWN) if tuned and is_tuned else len(answer.history.bits)
-    return Drawn(
-        measure=next(iter(answer._as_asked.values)) if has_own_measure else record.compared_measure,
-        seeds=seeds if is_random(setup_of(answer.history)) else 0,
-        is_tuned=is_tuned,
-        is_untuned=bool(asked._open_rate) and not is_tuned,
+    if record.leads_with_last:  # each curve ends at the value in the table
+        seeds = record.last[record.last_measure].seeds
+    seeds = seeds if is_random(setup_of(answer.history)) else 0
+    measures = list(answer._as_asked.values) if has_own_measure else [record.compared_measure]
+    return [Drawn(measure, seeds, is_tuned, bool(asked._open_rate) and not is_tuned) for measure in measures]
+
+
+def find_arrival(record: Record, drawn: Drawn) -> float:
+    """Return the steps that the table has for this curve; NaN if its time is about other runs or another error."""
+    is_timed = drawn.is_tuned or (rises(drawn.measure) and not record.was_tuned)
+    return (
+        record.cost.steps if is_timed and drawn.measure == record.measure and not record.leads_with_last else math.nan
     )
-
-
-def count_band_seeds(drawn: Iterable[Drawn]) -> int:
-    """A range widens with the number of seeds, so all bands of a figure take the same number."""
-    return min((min(one.seeds, BAND_SEEDS) if one.is_tuned else one.seeds for one in drawn if one.seeds > 1), default=1)
 
 
 @keeping_runs()
@@ -75,6 +77,7 @@ def _tuned_experiment(answer: Guarantee, record: Record, drawn: Drawn, period: i
     asked = record.setting.experiment
     tuned = answer._tuning.best_experiment(answer.experiment)
     steps = max(cast(int, tuned.steps), 0 if "steps" in asked._chosen else asked.steps or 0)
+    steps = record.last[record.last_measure].steps if record.leads_with_last else steps
     measure = tuned.measure if drawn.measure == record.measure else asked.measure
     seeds, every = drawn.seeds or tuned.seeds, _record_spacing(steps, period)
     return replace(tuned, steps=steps, seeds=seeds, every=every, measure=measure, arrival="lasting")

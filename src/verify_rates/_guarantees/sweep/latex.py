@@ -9,13 +9,22 @@ from typing import NamedTuple
 from verify_rates._experiment.costs import Cost
 from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.result import Guarantees
-from verify_rates._guarantees.sweep.names import Labels, list_formulas, name_place, prose_names
+from verify_rates._guarantees.sweep.names import (
+    Labels,
+    format_last_value,
+    list_formulas,
+    list_last_measures,
+    name_last_value,
+    name_place,
+    prose_names,
+)
 from verify_rates._guarantees.sweep.overview import BIT_UNITS, count_thousands
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.remarks import name_of_rival
-from verify_rates._guarantees.sweep.standings import group_by_place, list_leaders, units_to_print
+from verify_rates._guarantees.sweep.standings import LAST, group_by_place, list_leaders, units_to_print
 from verify_rates.theory._typeset.result_table import (
+    MISSING,
     Cell,
     Row,
     Section,
@@ -55,18 +64,44 @@ class Entry(NamedTuple):
 def typeset_settings(answers: Guarantees, labels: Labels) -> Latex:
     records = records_of(answers)
     names, formulas = prose_names(records, labels), list_formulas(records, labels)
+    if records[0].leads_with_last:
+        sections = [_tabulate_last_values(records, measure, names) for measure in list_last_measures(records)]
+    else:
+        sections = list(_tabulate_costs(records, names))
+    with_formulas = [one._replace(rows=[row._replace(formulas=formulas) for row in one.rows]) for one in sections]
+    return Latex.of([typeset_table(with_formulas)])
+
+
+def _tabulate_last_values(records: Sequence[Record], measure: str, names: Mapping[str, str]) -> Section:
+    """Each task has a column."""
+    races = list(group_by_place([record for record in records if measure in record.last]).values())
+    columns = [{name_of_rival(record): _cell_of_last_value(record, measure, race) for record in race} for race in races]
+    rows = [Row(name, [column.get(typed, Cell("")) for column in columns]) for typed, name in names.items()]
+    header = [name_place(race[0], records) for race in races]
+    title = name_last_value(measure)
+    return Section(title, header, rows) if any(header) else Section("", [[title]], rows)
+
+
+def _cell_of_last_value(record: Record, measure: str, race: Sequence[Record]) -> Cell:
+    value = record.last[measure]
+    if math.isnan(value.mean):
+        return Cell(MISSING)
+    mean, low, high = (format_last_value(measure, one) for one in (value.mean, value.low, value.high))
+    is_bold = measure == record.last_measure and any(record is one for one in list_leaders(race, LAST))
+    return Cell(mean, format_interval(low, high) if value.has_interval else "", is_bold)
+
+
+def _tabulate_costs(records: Sequence[Record], names: Mapping[str, str]) -> Iterator[Section]:
     by_task: dict[str, list[Column]] = {}
     for race in group_by_place(records).values():
         task = ", ".join(name_place(race[0], records, left_out=race[0].setting.of_network))
         by_task.setdefault(task, []).extend(Column(race, unit) for unit in units_to_print(records))
 
-    sections, is_tuned = [], any(record.was_tuned for record in records)
+    is_tuned = any(record.was_tuned for record in records)
     for task, columns in by_task.items():
         header = [_name_column(column, records) for column in columns]
         arrange = _side_by_side if len(columns) == 1 else _stacked
-        section = arrange(task, header, list(_make_entries(columns, names, is_tuned=is_tuned)))
-        sections.append(section._replace(rows=[row._replace(formulas=formulas) for row in section.rows]))
-    return Latex.of([typeset_table(sections)])
+        yield arrange(task, header, list(_make_entries(columns, names, is_tuned=is_tuned)))
 
 
 def _stacked(title: str, header: list[list[str]], entries: Sequence[Entry]) -> Section:

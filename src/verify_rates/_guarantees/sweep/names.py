@@ -11,7 +11,7 @@ from verify_rates._experiment.varied_values import AMOUNTS, format_amount
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
 from verify_rates._support.folders import without_folders
-from verify_rates._support.lists import counted, either
+from verify_rates._support.lists import counted, either, join_with_and
 from verify_rates.errors import UsageError
 from verify_rates.solvers._losses import rises
 from verify_rates.theory._typeset.captions import equation, label_as_prose
@@ -28,6 +28,28 @@ def name_goal(records: Sequence[Record]) -> str:
         return either(describe_target(one.measure, one.target) for one in records)
     amounts = (format_target(one.target) for one in records)
     return f"{either(amounts)} of the initial {either(name_error(one.measure) for one in records)}"
+
+
+def name_budget(records: Sequence[Record]) -> str:
+    steps = sorted({value.steps for record in records for value in record.last.values()})
+    return f"{either(f'{count:,}' for count in steps)} {'step' if steps == [1] else 'steps'}"
+
+
+def name_last_measures(records: Sequence[Record]) -> str:
+    return join_with_and(map(name_error, list_last_measures(records)))
+
+
+def list_last_measures(records: Sequence[Record]) -> list[str]:
+    return list(dict.fromkeys(measure for record in records for measure in record.last))
+
+
+def name_last_value(measure: str) -> str:
+    """Return the title of its numbers."""
+    return "accuracy, %" if rises(measure) else name_error(measure)
+
+
+def format_last_value(measure: str, value: float) -> str:
+    return f"{100 * value:.1f}" if rises(measure) else f"{value:#.4g}".removesuffix(".")
 
 
 def name_rivals(records: Sequence[Record]) -> dict[str, str]:

@@ -11,12 +11,29 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from verify_rates._experiment.costs import format_count
-from verify_rates._experiment.times import name_error
+from verify_rates._experiment.times import describe_target, name_error
 from verify_rates._guarantees.grid import short_name
-from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record
+from verify_rates._guarantees.sweep.names import (
+    format_last_value,
+    list_last_measures,
+    name_budget,
+    name_goal,
+    name_last_measures,
+    name_last_value,
+)
+from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record, count_last_seeds
 from verify_rates._guarantees.sweep.remarks import say_once
-from verify_rates._guarantees.sweep.standings import Rank, Standing, case_of, find_standings, units_to_print
+from verify_rates._guarantees.sweep.standings import (
+    LAST,
+    Rank,
+    Standing,
+    case_of,
+    find_standings,
+    units_of_costs,
+    units_to_print,
+)
 from verify_rates._pricing.number_formats import format_number, format_ratio
+from verify_rates._support.lists import either
 from verify_rates._support.screen import Table
 
 BIT_UNITS = ("bits", "kbit", "Mbit", "Gbit", "Tbit")
@@ -28,6 +45,7 @@ INDENT = "  "
 class Overview(NamedTuple):
     """The first ``labels`` columns of the table name its rows."""
 
+    title: str
     table: Table
     labels: int
     notes: Sequence[str]
@@ -43,12 +61,20 @@ class _Block(NamedTuple):
 def make_overview(records: Sequence[Record]) -> Overview:
     across = _choose_across(records[0])
     standings = {unit: find_standings(records, unit) for unit in units_to_print(records)}
-    blocks = [*_blocks_of_runs(records, standings), *_blocks_of_bounds(records, list(standings))]
-    notes = [*_explain_marks([one for own in standings.values() for one in own.values()]), *_name_errors(records)]
+    if LAST in standings:
+        title = f"The {name_last_measures(records)} after {name_budget(records)}:"
+        of_runs = _blocks_of_last_values(records, standings[LAST])
+    else:
+        title, of_runs = f"To {name_goal(records)}:", _blocks_of_runs(records, standings)
+    blocks = [*of_runs, *_blocks_of_bounds(records, list(standings))]
+    notes = [
+        *_explain_marks(records, [one for own in standings.values() for one in own.values()]),
+        *_name_errors(records),
+    ]
     if across:
-        return Overview(_stacked(records, blocks, across), 2, notes)
+        return Overview(title, _stacked(records, blocks, across), 2, notes)
     rows = [[INDENT + _name_row(one), *(block.cells[one.setting.name] for block in blocks)] for one in records]
-    return Overview(Table(["", *(block.title for block in blocks)], rows), 1, notes)
+    return Overview(title, Table(["", *(block.title for block in blocks)], rows), 1, notes)
 
 
 def _choose_across(record: Record) -> list[str]:
@@ -101,6 +127,20 @@ def _blocks_of_runs(records: Sequence[Record], standings: Mapping[str, Mapping[s
         yield _Block(BIT_UNITS[thousands] if unit == "bits" else unit, cells)
 
 
+def _blocks_of_last_values(records: Sequence[Record], standings: Mapping[str, Standing]) -> Iterator[_Block]:
+    for measure in list_last_measures(records):
+        means, intervals = dict.fromkeys(standings, ""), dict.fromkeys(standings, "")
+        for record in (record for record in records if measure in record.last):
+            name, value = record.setting.name, record.last[measure]
+            mean, low, high = (format_last_value(measure, one) for one in (value.mean, value.low, value.high))
+            mark = _mark(standings[name]) if measure == record.last_measure else ""
+            means[name] = "diverges" if math.isnan(value.mean) else mean + mark
+            intervals[name] = f"{low} to {high}" if value.has_interval else ""
+        yield _Block(name_last_value(measure), means)
+        if any(intervals.values()):
+            yield _Block("interval", intervals)
+
+
 def _write_runs(record: Record, unit: str, scale: int) -> str:
     cost, tuned = record.cost, record.tuned
     if math.isfinite(cost.steps):
@@ -124,22 +164,25 @@ def _shows_ratio(standing: Standing) -> bool:
     return standing.rank is not Rank.TIED and 1 < standing.ratio < math.inf
 
 
-def _explain_marks(standings: Sequence[Standing]) -> list[str]:
+def _explain_marks(records: Sequence[Record], standings: Sequence[Standing]) -> list[str]:
     ranks = {standing.rank for standing in standings}
-    parts = [f"{mark} {MEANINGS[rank]}" for rank, mark in MARKS.items() if rank in ranks]
+    meanings = MEANINGS | ({Rank.TIED: "equal"} if records[0].leads_with_last else {})
+    parts = [f"{mark} {meanings[rank]}" for rank, mark in MARKS.items() if rank in ranks]
+    if records[0].leads_with_last and (seeds := count_last_seeds(records)):
+        parts.append(f"95 % intervals of the means of {either(seeds)} seeds")
     parts += ["( ) ratio to the best"] if any(map(_shows_ratio, standings)) else []
     return ["; ".join(parts)] if parts else []
 
 
 def _blocks_of_bounds(records: Sequence[Record], units: Sequence[str]) -> Iterator[_Block]:
     """They have the leading unit alone; the details have the others."""
-    unit = units[0]
+    unit = units_of_costs(records)[0]
     for kind in ("proved", "claimed"):
         costs = {one.setting.name: one.checked.costs[kind].of(unit) for one in records if kind in one.checked.costs}
         if costs and records[0].checked.has_proofs:
             texts = {name: _write(cost, unit) if math.isfinite(cost) else "none" for name, cost in costs.items()}
             cells = {one.setting.name: texts.get(one.setting.name, "") for one in records}
-            yield _Block(kind if len(units) == 1 else f"{kind} {unit}", cells)
+            yield _Block(kind if list(units) == [unit] else f"{kind} {unit}", cells)
 
 
 def _name_errors(records: Sequence[Record]) -> list[str]:
@@ -153,8 +196,15 @@ def _name_errors(records: Sequence[Record]) -> list[str]:
         parts += [] if checked.take == LAST_ITERATE else [checked.take]
         return [f"the {'proved ' if is_tuned else ''}costs refer to the {', in the '.join(parts)}"] if parts else []
 
+    def beside_last_value(record: Record) -> list[str]:
+        checked = record.checked
+        take = "" if checked.take == LAST_ITERATE else f", in the {checked.take}"
+        return [f"the proved costs are those to {describe_target(checked.measure, record.target)}{take}"]
+
     def of_runs(record: Record) -> list[str]:
         return [f"the error is the {name_error(record.measure)}"]
 
     is_mixed = len({record.measure for record in records}) > 1 and "measure" not in records[0].setting.labels
+    if records[0].leads_with_last:
+        return say_once([one for one in records if math.isfinite(one.checked.costs["proved"].steps)], beside_last_value)
     return [*(say_once(records, of_runs) if is_mixed else ()), *say_once(shown, of_bound)]

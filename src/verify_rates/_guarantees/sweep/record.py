@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from verify_rates._experiment.caveats import Caveat, Kind
 from verify_rates._experiment.costs import Cost
@@ -84,6 +85,25 @@ class Checked:
         return (self.measure, self.take == LAST_ITERATE) == (other.measure, other.take == LAST_ITERATE)
 
 
+class LastValue(NamedTuple):
+    """The seeds' mean of a measure after so many ``steps``, with its 95 % interval.  It is NaN if a run has diverged.
+
+    Deterministic runs have no ``seeds``, and one random run has no interval.  The learning rate ``is_untuned`` if it
+    was neither given nor tuned by runs.
+    """
+
+    mean: float
+    low: float
+    high: float
+    steps: int
+    seeds: int
+    is_untuned: bool
+
+    @property
+    def has_interval(self) -> bool:
+        return self.low < self.high < math.inf
+
+
 @dataclass(frozen=True)
 class Record:
     """All that is reported about one setting.
@@ -99,6 +119,8 @@ class Record:
     model_size : that of the timed model, whose bits are counted; empty without a network.
     network : phrases on all that the seconds assume, but for what the sweep varies; none without a network.
     tuned : None if no tuning was asked for.
+    last : the values after the steps that the user has given, by their measures.
+    leads_with_last : whether the outputs show these values in place of the costs to the target.
     """
 
     setting: Setting
@@ -117,6 +139,13 @@ class Record:
     checked: Checked
     tuned: Tuned | None
     caveats: Sequence[Caveat]
+    last: Mapping[str, LastValue]
+    leads_with_last: bool
+
+    @property
+    def last_measure(self) -> str:
+        """That by which last values are ranked."""
+        return next(iter(self.last))
 
     @property
     def was_tuned(self) -> bool:
@@ -145,6 +174,11 @@ class Record:
     def has_comparable_bound(self) -> bool:
         """Whether a time is proved for that error."""
         return self.checked.measure == self.measure and math.isfinite(self.checked.costs["proved"].steps)
+
+
+def count_last_seeds(records: Iterable[Record]) -> list[int]:
+    """Return the numbers of seeds behind the intervals of the last values."""
+    return sorted({value.seeds for record in records for value in record.last.values() if value.has_interval})
 
 
 def has_only_given_rates(records: Iterable[Record]) -> bool:

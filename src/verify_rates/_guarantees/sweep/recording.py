@@ -9,8 +9,9 @@ from typing import cast
 
 from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import is_random, run, setup_of
-from verify_rates._guarantees.compared_errors import choose_compared_errors
+from verify_rates._guarantees.compared_errors import asks_for_last_value, choose_compared_errors
 from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.sweep.last_values import find_last_values
 from verify_rates._guarantees.sweep.messages import describe_compressor, describe_mixing, name_compressor, name_graph
 from verify_rates._guarantees.sweep.record import LAST_ITERATE, MEAN, WEIGHTED_MEAN, Checked, Record, Tuned
 from verify_rates._guarantees.sweep.setting_caveats import find_caveats, with_caveats_of_race
@@ -23,11 +24,13 @@ AS_LONG_AS_THE_RUNS = ("simulated", "expected")  # the kinds of time that are kn
 
 
 def records_of(answers: Guarantees) -> list[Record]:
-    records = [_make_record(answers, name, error) for name, error in choose_compared_errors(answers).items()]
+    leads = all(asks_for_last_value(setting.experiment) for setting in answers._settings.values())
+    errors = choose_compared_errors(answers)
+    records = [_make_record(answers, name, error, leads_with_last=leads) for name, error in errors.items()]
     return list(with_caveats_of_race(answers, records))
 
 
-def _make_record(answers: Guarantees, name: str, compared_measure: str) -> Record:
+def _make_record(answers: Guarantees, name: str, compared_measure: str, *, leads_with_last: bool) -> Record:
     answer, setting, timing = answers[name], answers._settings[name], Timing(answers._shown[name])
     experiment, setup = setting.experiment, setup_of(answer.history)
     meter = Meter(timing.answer.history, timing.clock)
@@ -50,7 +53,9 @@ def _make_record(answers: Guarantees, name: str, compared_measure: str) -> Recor
         verdict=answer.verdict,
         checked=_record_checked_runs(timing, meter),
         tuned=tuned,
-        caveats=find_caveats(answer, setting, timing, tuned),
+        caveats=find_caveats(answer, setting, timing, tuned, leads_with_last=leads_with_last),
+        last=find_last_values(answer, experiment, tuned),
+        leads_with_last=leads_with_last,
     )
 
 

@@ -11,7 +11,7 @@ from verify_rates._experiment.caveats import WARNING, Caveat, Kind
 from verify_rates._experiment.plain_runs import describe_divergence
 from verify_rates._experiment.problem_changes import PREFIX, idle_options
 from verify_rates._experiment.runs import setup_of, usual_number
-from verify_rates._experiment.times import is_of_mean_model, name_error
+from verify_rates._experiment.times import describe_target, is_of_mean_model, name_error
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.proofs.reasons import MissingBound
 from verify_rates._guarantees.report import (
@@ -50,14 +50,18 @@ TOO_LOOSE = Caveat(Kind.BOUND, "the bound is too loose to test")
 GIVEN_RATE = Caveat(Kind.GIVEN_RATE, "it keeps its given learning rate, while others are tuned", is_warning=True)
 
 
-def find_caveats(answer: Guarantee, setting: Setting, timing: Timing, tuned: Tuned | None) -> list[Caveat]:
+def find_caveats(
+    answer: Guarantee, setting: Setting, timing: Timing, tuned: Tuned | None, *, leads_with_last: bool
+) -> list[Caveat]:
     """Return those that do not depend on the other settings."""
+    timed = tuned.measure if tuned and tuned.were_run else timing.measure
     found = [
         *_find_in_tuning(timing),
         *_find_in_runs(timing.answer, tuned),
         *_find_idle_options(setting),
         *find_in_task(answer, typed_delta(setting)),
-        *_find_in_measure(answer, tuned.measure if tuned and tuned.were_run else timing.measure),
+        *(_find_other_goal(timing, tuned) if leads_with_last else find_other_measure(answer, timed)),
+        *_find_in_measure(answer, timed),
         *(_find_in_bound(answer, timing, tuned) if answer._has_proofs else ()),
         *_find_in_values(answer, setting, tuned),
         *_find_in_seconds(timing, setting, tuned),
@@ -95,8 +99,13 @@ def _find_idle_options(setting: Setting) -> Iterator[Caveat]:
             yield Caveat(Kind.IDLE_OPTION, fact, f"; it needs {condition}", is_warning=True)
 
 
+def _find_other_goal(timing: Timing, tuned: Tuned | None) -> Iterator[Caveat]:
+    if tuned and tuned.chosen:
+        fact = f"tuning minimises the steps to {describe_target(tuned.measure, timing.share)}, and not the last value"
+        yield Caveat(Kind.OTHER_MEASURE, fact, is_warning=True)
+
+
 def _find_in_measure(answer: Guarantee, timed: str) -> Iterator[Caveat]:
-    yield from find_other_measure(answer, timed)
     lowest, highest = setup_of(answer.history).problem.constants.f_star
     if timed == "function_gap" and highest - lowest > KNOWN_MINIMUM * max(1, abs(lowest)):
         yield Caveat(

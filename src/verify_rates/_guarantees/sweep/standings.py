@@ -2,13 +2,14 @@
 
 Settings are rivals if they have the same network and the same task.  On a network they are ranked by their seconds.
 Without one, they are ranked by their communication: in rounds and in bits, and then in steps.  Ties and doubts follow
-the rules of ``compare``.
+the rules of ``compare``.  Last values are ranked by their intervals alone, since a factor means nothing for a loss or
+an accuracy.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -16,8 +17,10 @@ from verify_rates._experiment.caveats import Kind
 from verify_rates._guarantees.grid import Place
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._tuning.ranking import TIE, fastest, tied
+from verify_rates.solvers._losses import as_error
 
 WITHOUT_NETWORK = ("rounds", "bits", "steps")
+LAST = "last value"  # in place of a unit
 
 
 class Rank(StrEnum):
@@ -58,6 +61,10 @@ class Rival(NamedTuple):
 
 def units_of(records: Sequence[Record]) -> Sequence[str]:
     """Return the units by which these settings are ranked, the most important one first."""
+    return (LAST,) if records[0].leads_with_last else units_of_costs(records)
+
+
+def units_of_costs(records: Sequence[Record]) -> Sequence[str]:
     return ("seconds",) if all(record.network for record in records) else WITHOUT_NETWORK
 
 
@@ -88,6 +95,8 @@ def _grouped(records: Sequence[Record], key: Callable[[Record], Place]) -> dict[
 
 
 def why_no_winner(race: Sequence[Record]) -> str:
+    if race[0].leads_with_last:
+        return _why_no_best_value(race)
     if len({record.measure for record in race if record.was_tuned}) > 1:
         return "the settings are timed by different errors"
     if any(record.has(Kind.DOUBTFUL_ORDER) for record in race):
@@ -97,29 +106,53 @@ def why_no_winner(race: Sequence[Record]) -> str:
     return ""
 
 
+def _why_no_best_value(race: Sequence[Record]) -> str:
+    values = [record.last[record.last_measure] for record in race]
+    if len({record.last_measure for record in race}) > 1 or len({value.steps for value in values}) > 1:
+        return "the settings differ in their measures or their steps"
+    if any(value.is_untuned for value in values):
+        return "some learning rates are neither given nor tuned"
+    if any(value.seeds == 1 for value in values):
+        return "one random run gives no interval; give more seeds"
+    return "" if any(math.isfinite(value.mean) for value in values) else "all runs diverge"
+
+
 def rank_race(race: Sequence[Record], unit: str) -> list[Standing]:
     if len(race) < 2 or why_no_winner(race):
         return [Standing()] * len(race)
-    return rank_costs([Rival.of(record, unit) for record in race])
+    return _rank_last_values(race) if unit == LAST else _rank_costs([Rival.of(record, unit) for record in race])
 
 
-def rank_costs(rivals: Sequence[Rival]) -> list[Standing]:
+def _name_ranks(count: int, close: Collection[int], contenders: Collection[int]) -> Iterator[Rank]:
+    """The ``contenders`` are not clearly worse than the best, and the ``close`` ones tie with it."""
+    for index in range(count):
+        if index not in contenders:
+            yield Rank.BEHIND
+        elif len(contenders) == 1:
+            yield Rank.FIRST
+        else:
+            yield Rank.TIED if index in close and len(close) > 1 else Rank.UNDECIDED
+
+
+def _rank_last_values(race: Sequence[Record]) -> list[Standing]:
+    """Only exact values can tie."""
+    measure = race[0].last_measure
+    values = {index: one.last[measure] for index, one in enumerate(race) if math.isfinite(one.last[measure].mean)}
+    best = min(values.values(), key=lambda value: as_error(measure, value.mean))
+    contenders = [index for index, value in values.items() if value.low <= best.high and best.low <= value.high]
+    close = [index for index in contenders if values[index].low == values[index].high == best.low == best.high]
+    return list(map(Standing, _name_ranks(len(race), close, contenders)))
+
+
+def _rank_costs(rivals: Sequence[Rival]) -> list[Standing]:
     """Runs that were cut before any other had arrived have not lost."""
     close = tied(rivals)
     if not close:
         return [Standing()] * len(rivals)
     least = min(rivals[index].tuned for index in close)
     cut_early = {index for index, rival in enumerate(rivals) if rival.given_up < TIE * least}
-    contenders = {*fastest(rivals), *cut_early}
-
-    def rank(index: int) -> Rank:
-        if index not in contenders:
-            return Rank.BEHIND
-        if len(contenders) == 1:
-            return Rank.FIRST
-        return Rank.TIED if index in close and len(close) > 1 else Rank.UNDECIDED
-
-    return [Standing(rank(index), rival.tuned / least if least else math.nan) for index, rival in enumerate(rivals)]
+    ranks = _name_ranks(len(rivals), close, {*fastest(rivals), *cut_early})
+    return [Standing(rank, one.tuned / least if least else math.nan) for rank, one in zip(ranks, rivals, strict=True)]
 
 
 def find_standings(records: Sequence[Record], unit: str) -> dict[str, Standing]:
@@ -135,7 +168,7 @@ def list_leaders(race: Sequence[Record], unit: str) -> list[Record]:
     """Return the best setting, and those that are not clearly worse; none if no winner may be named."""
     ranks = [standing.rank for standing in rank_race(race, unit)]
     leaders = [record for record, rank in zip(race, ranks, strict=True) if rank not in (Rank.BEHIND, Rank.UNRANKED)]
-    return [] if any(math.isnan(Rival.of(record, unit).tuned) for record in leaders) else leaders
+    return [] if unit != LAST and any(math.isnan(Rival.of(record, unit).tuned) for record in leaders) else leaders
 
 
 def list_leaders_by_momentum(records: Sequence[Record]) -> set[str]:

@@ -5,12 +5,16 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
 from typing import NamedTuple, TypeVar
 
 from verify_rates._experiment.caveats import Kind
+from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.grid import Place, short_name
+from verify_rates._guarantees.sweep.names import format_last_value
 from verify_rates._guarantees.sweep.record import Record, has_only_given_rates
 from verify_rates._guarantees.sweep.standings import (
+    LAST,
     Rank,
     Rival,
     Standing,
@@ -23,11 +27,13 @@ from verify_rates._guarantees.sweep.standings import (
 from verify_rates._guarantees.tuned_bound import RATE_SPACING
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._pricing.number_formats import format_range, format_ratio
-from verify_rates._support.lists import join_with_and
+from verify_rates._support.lists import either, join_with_and
 from verify_rates._tuning.ranking import TIE, fastest
+from verify_rates.solvers._losses import rises
 
 NO_RANKING = "The learning rates are not tuned by runs, so this is no ranking."
 BY_DEFAULTS = "Untuned defaults can change this order. Give their values, or vary them too."
+MOST_NAMED = 3  # in one clause
 Value = TypeVar("Value")
 Races = Mapping[Place, Sequence[Record]]
 Result = Mapping[str, Standing]  # of one race in one unit, by the rivals' names
@@ -48,12 +54,14 @@ def describe_winners(records: Sequence[Record]) -> list[str]:
     groups = group_by_case(records)
     if all(len(race) == 1 for race in groups.values()):
         return []
-    if not any(record.was_tuned for record in records):
+    if not any(record.was_tuned or record.leads_with_last for record in records):
         return [NO_RANKING]
 
     sentences, places = [], _in_order(groups)
-    if clauses := _on_runs(find_races(records), places, units_to_print(records)):
-        opening = "At the given learning rates" if has_only_given_rates(records) else "In tuned runs"
+    races, units = find_races(records), units_to_print(records)
+    if clauses := _on_last_values(races, places) if LAST in units else _on_runs(races, places, units):
+        is_tuned = any(record.was_tuned for record in records) and not has_only_given_rates(records)
+        opening = "In tuned runs" if is_tuned else "At the given learning rates"
         sentences.append(f"{opening}, {'; '.join(clauses)}.")
     unranked = {place: reason for place, race in groups.items() if (reason := why_no_winner(race))}
     for reason, where in _places_by_value(unranked).items():
@@ -68,13 +76,7 @@ def warn_of_defaults(records: Sequence[Record]) -> list[str]:
 
 def _on_runs(races: Races, places: Sequence[Place], units: Sequence[str]) -> list[str]:
     """The first unit leads.  The bits get a clause only if they have another winner."""
-    results = {
-        unit: {
-            place: dict(zip(map(name_in_race, race), rank_race(race, unit), strict=True))
-            for place, race in races.items()
-        }
-        for unit in units[:2]
-    }
+    results = {unit: _find_results(races, unit) for unit in units[:2]}
     leading = units[0]
     clauses = list(_on_wins(results[leading], places, leading)) or list(_on_draws(results[leading], places, leading))
     for unit in units[1:2]:
@@ -82,6 +84,25 @@ def _on_runs(races: Races, places: Sequence[Place], units: Sequence[str]) -> lis
         others = {place: name for place, name in _find_winners(results[unit]).items() if name != winners.get(place)}
         clauses += _on_wins({place: results[unit][place] for place in others}, places, unit)
     return clauses
+
+
+def _on_last_values(races: Races, places: Sequence[Place]) -> list[str]:
+    results, clauses = _find_results(races, LAST), []
+    for name, where in _places_by_value(_find_winners(results)).items():
+        winners = [record for place in where for record in races[place] if name_in_race(record) == name]
+        measures = dict.fromkeys(record.last_measure for record in winners)
+        best = f"{name} ends with the best {either(map(name_error, measures))}{_where(where, places)}"
+        if len(measures) == 1:
+            measure, means = winners[0].last_measure, [one.last[one.last_measure].mean for one in winners]
+            best += f": {format_range(means, partial(format_last_value, measure))}{' %' if rises(measure) else ''}"
+        clauses.append(best)
+    return clauses or list(_on_draws(results, places, LAST))
+
+
+def _find_results(races: Races, unit: str) -> dict[Place, Result]:
+    return {
+        place: dict(zip(map(name_in_race, race), rank_race(race, unit), strict=True)) for place, race in races.items()
+    }
 
 
 def _find_winners(results: Mapping[Place, Result]) -> dict[Place, str]:
@@ -108,8 +129,8 @@ def _lead(result: Result) -> float:
 
 
 def _on_draws(results: Mapping[Place, Result], places: Sequence[Place], unit: str) -> Iterator[str]:
-    outcomes = {_describe_draw(result) for result in results.values()}
-    in_unit = "" if unit == "seconds" else f" in {unit}"
+    outcomes = {_describe_draw(result, unit) for result in results.values()}
+    in_unit = "" if unit in ("seconds", LAST) else f" in {unit}"
     if outcomes:
         outcome = outcomes.pop() if len(outcomes) == 1 else "no setting is clearly first"
         yield f"{outcome}{in_unit}{_where(results, places)}"
@@ -121,12 +142,12 @@ def _on_draws(results: Mapping[Place, Result], places: Sequence[Place], unit: st
             yield f"{name} needs {format_ratio(ratio)} times as {'long' if unit == 'seconds' else 'many'}"
 
 
-def _describe_draw(result: Result) -> str:
+def _describe_draw(result: Result, unit: str) -> str:
     contenders = {name: standing for name, standing in result.items() if standing.rank is not Rank.BEHIND}
-    names = join_with_and(contenders)
+    names = join_with_and(contenders) if len(contenders) <= MOST_NAMED else f"{len(contenders)} settings"
     if all(standing.rank is Rank.TIED for standing in contenders.values()):
         return f"{names} tie"
-    if any(math.isnan(standing.ratio) for standing in contenders.values()):
+    if unit != LAST and any(math.isnan(standing.ratio) for standing in contenders.values()):
         return f"the first place is open between {names}"
     return f"the seeds do not decide between {names}"
 
@@ -153,7 +174,8 @@ def compare_with_proofs(records: Sequence[Record]) -> Iterator[str]:
     No cause of a disagreement is named.  It may be the worst problem of a class or a loose proof, and nothing here
     tells these apart.
     """
-    if not all(record.checked.has_proofs and record.verdict is not Verdict.CONTRADICTED for record in records):
+    are_valid = all(record.checked.has_proofs and record.verdict is not Verdict.CONTRADICTED for record in records)
+    if records[0].leads_with_last or not are_valid:
         return
     races, places, unit = find_races(records), _in_order(group_by_case(records)), units_to_print(records)[0]
     favoured, is_same, best_bounds, too_close, is_partial = {}, {}, {}, [], False

@@ -23,11 +23,12 @@ PAST_USUAL_END = 2  # if some miss the target, a linear axis ends at this multip
 STRETCHES = 60  # of an axis; a smoothed curve has one point in each
 BAND_ALPHA = 0.15  # several bands may lie over each other
 WIDE = 8  # an axis is logarithmic if its curves differ in length by more than this factor
+START_DECADES = 0.5  # the room between 0 and the first power of ten
 HIGHEST = 10  # multiple of the first error at which a panel ends
 
 
 class Curve(NamedTuple):
-    """The mean and the range of the seeds.  ``arrival`` is the cost of reaching the target, if that is known."""
+    """The mean and a band over the seeds.  ``arrival`` is the cost of reaching the target, if that is known."""
 
     cost: np.ndarray
     mean: np.ndarray
@@ -38,6 +39,12 @@ class Curve(NamedTuple):
     @property
     def end(self) -> float:
         return float(self.cost[np.isfinite(self.mean)].max(initial=self.cost[0]))
+
+
+def differ_widely(curves: Sequence[Curve]) -> bool:
+    """Return whether a linear axis would squeeze the shortest curve."""
+    ends = [curve.end for curve in curves]
+    return 0 < WIDE * min(ends) < max(ends)
 
 
 def draw_curves(
@@ -52,11 +59,11 @@ def draw_curves(
     """Return a line for each curve.  Unless it is given, the ``scale`` of the costs follows from their lengths.
 
     ``looks`` has the number of each curve's colour, dashes and marker.  By default they go in order.
+    The scale "symlog" is logarithmic from the first cost on, and also shows the curves' common start at 0.
     """
-    ends = [curve.end for curve in curves]
-    scale = scale or ("log" if 0 < WIDE * min(ends) < max(ends) else "linear")
+    scale = scale or ("log" if differ_widely(curves) else "linear")
     left = min(min(curve.cost[curve.cost > 0], default=math.inf) for curve in curves)
-    right = max(ends) if scale == "log" else _linear_end(curves)
+    right = _linear_end(curves) if scale == "linear" else max(curve.end for curve in curves)
 
     lines = []
     for number, curve in enumerate(curves):
@@ -74,7 +81,10 @@ def draw_curves(
         axes.axhline(target, color=GREY, linewidth=0.6, zorder=1)
     if left < right:
         axes.set_xlim(left, right)
-    scale_costs(axes, scale)
+    if scale == "symlog":
+        _scale_from_zero(axes, left if left < math.inf else 1)
+    else:
+        scale_costs(axes, scale)
     return lines
 
 
@@ -82,7 +92,7 @@ def _marked_points(costs: np.ndarray, scale: str, shift: float) -> list[int]:
     """Space the markers along the axis.  Matplotlib spaces them along the line, so they crowd where it is noisy."""
     if len(costs) <= MARKERS_OF_A_CURVE:
         return list(range(len(costs)))
-    places = np.log(costs) if scale == "log" else costs
+    places = costs if scale == "linear" else np.log(np.maximum(costs, costs[costs > 0].min()))
     shares = (np.arange(MARKERS_OF_A_CURVE) + shift) / MARKERS_OF_A_CURVE
     return np.unique(np.searchsorted(places, places[0] + shares * np.ptp(places))).tolist()
 
@@ -106,6 +116,15 @@ def _smoothed(curves: np.ndarray, ends: tuple[float, float], scale: str) -> np.n
     stretch[:1] = -1
     _, members, counts = np.unique(stretch, return_inverse=True, return_counts=True)
     return np.exp([np.bincount(members, np.log(row), len(counts)) / counts for row in curves])
+
+
+def _scale_from_zero(axes: Axes, first_cost: float) -> None:
+    decade = 10 ** math.floor(math.log10(first_cost))
+    axes.set_xscale("symlog", linthresh=decade, linscale=START_DECADES)
+    axes.set_xlim(left=0)
+    locator = mpl.ticker.SymmetricalLogLocator(linthresh=decade, base=10)
+    locator.set_params(numticks=8)
+    axes.xaxis.set_major_locator(locator)
 
 
 def scale_costs(axes: Axes, scale: str) -> None:

@@ -1,7 +1,8 @@
-"""The figure that papers print: errors against a cost.  Rivals share a panel, and each task has its own."""
+"""The figure that papers print: errors against a cost.  Rivals share a panel; each task and measure has one."""
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import nullcontext
@@ -12,15 +13,16 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
+from matplotlib.ticker import PercentFormatter
 
-from verify_rates._experiment.costs import Meter
+from verify_rates._experiment.costs import UNITS, Meter
 from verify_rates._experiment.runs import clock_of_runs, setup_of
-from verify_rates._experiment.times import first_error, name_error, steps_per_round
+from verify_rates._experiment.times import first_error, name_error, steps_per_round, value_at_target
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.axes import Units, read_units
 from verify_rates._guarantees.sweep.caption import COSTS, caption_of_errors
-from verify_rates._guarantees.sweep.error_runs import Drawn, choose_drawn, count_band_seeds, make_runs
+from verify_rates._guarantees.sweep.error_runs import Drawn, choose_drawn, find_arrival, make_runs
 from verify_rates._guarantees.sweep.names import name_place, name_rivals, read_labels
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
@@ -28,20 +30,23 @@ from verify_rates._guarantees.sweep.remarks import name_of_rival
 from verify_rates._guarantees.sweep.rows import as_plain_rows
 from verify_rates._plots import canvas, venue_styles
 from verify_rates._plots.curves.colours import COLOURS, GREY
-from verify_rates._plots.curves.panel import HIGHEST, Curve, draw_curves, label_target, scale_costs
+from verify_rates._plots.curves.panel import HIGHEST, Curve, differ_widely, draw_curves, label_target, scale_costs
 from verify_rates._plots.guarantees.looks import number_rivals
 from verify_rates._plots.history import QUANTITIES, check_format
 from verify_rates._support.plain_data import no_formula
 from verify_rates._support.progress import shown, stage
 from verify_rates.errors import Unsupported, UsageError, found
 from verify_rates.solvers._engine.history import History
-from verify_rates.solvers._losses import rises
+from verify_rates.solvers._engine.run_cache import keeping_runs
+from verify_rates.solvers._losses import LOSSES, rises
 
 PAGE_WIDTH, COLUMN_WIDTH, ROW_HEIGHT, LEGEND_HEIGHT = 5.5, 3.4, 1.8, 0.4  # inches
 MOST_ACROSS, MOST_PANELS = 4, 24
 BELOW_TARGET = 100  # unless the user has given their steps, runs are drawn down to the target over this factor
 ROUNDING_LEVEL, SOLVED = 1e-26, 1e-12  # of the initial error; if a run falls to the first, a panel ends at the second
 POINTS_OF_A_BOUND = 200
+QUARTILES = (0.25, 0.75)
+RING_AREA = 45  # square points
 
 
 class _Series(NamedTuple):
@@ -51,6 +56,7 @@ class _Series(NamedTuple):
     drawn: Drawn
     runs: History
     bounded: Guarantee
+    measure_number: int
 
     def convert(self, steps: np.ndarray, unit: str) -> np.ndarray:
         return Meter(self.runs, clock_of_runs(self.bounded.history)).convert(steps, unit)
@@ -61,16 +67,13 @@ class _Series(NamedTuple):
 
     @property
     def arrival(self) -> float:
-        """The tuned steps, if they are for the error that is drawn."""
-        tuned = self.record.tuned
-        return tuned.cost.steps if tuned and self.drawn.is_tuned and tuned.measure == self.drawn.measure else math.nan
+        return find_arrival(self.record, self.drawn)
 
 
 class _Panel(NamedTuple):
     unit: str
     title: str
     rivals: Sequence[_Series]
-    band_seeds: int
     looks: Sequence[int]
 
 
@@ -115,10 +118,12 @@ def errors_figure(
         labels[typed] = f"{labels[typed].removesuffix(' (untuned)')} (untuned)"
 
     with nullcontext() if "ax" in style else venue_styles.context(canvas.settings("neurips")):
-        figure, grid = _make_axes(len(panels), len(units))
+        figure, grid = _make_axes(len(panels), len({(one.unit, one.rivals[0].measure_number) for one in panels}))
         has_bounds, entries = False, {}
+        *_, last_timed = (panel for panel in panels if panel.rivals[0].measure_number == 0)
         for axes, panel in zip(grid, panels, strict=True):
-            lines = _draw_runs(axes, panel, xscale or ("log" if bounds else None), is_last=axes is grid[-1])
+            scale = xscale or ("symlog" if bounds else None)
+            lines = _draw_runs(axes, panel, scale, is_last=panel is last_timed)
             for line, series in zip(lines, panel.rivals, strict=True):  # after an interrupt, a panel may lack some
                 entries[typed := name_of_rival(series.record)] = line
                 line.set_label(labels[typed])
@@ -126,7 +131,8 @@ def errors_figure(
         figure.align_xlabels(grid)
         of_bounds = [Line2D([], [], color=GREY, linestyle="--", label="proved bound")] if has_bounds else []
         _draw_legend(grid[0], [*(entries[typed] for typed in labels), *of_bounds])
-        canvas.set_caption(figure, caption_of_errors(answers, records, units, style.get("labels"), bounds=bounds))
+        caption = caption_of_errors(answers, records, units, style.get("labels"), bounds=bounds, setup=False)
+        canvas.set_caption(figure, caption)
         with canvas.restyled(_remaining_style(names, labels)):
             canvas.save(figure, path, {"rows": as_plain_rows(records)}, list(labels.values()))
     return figure
@@ -144,48 +150,53 @@ def _remaining_style(names: Mapping[str, str], labels: Mapping[str, str]) -> dic
 
 
 def _collect_series(answers: Guarantees, records: Sequence[Record]) -> list[_Series]:
-    runs: dict[str, History] = {}
+    """The user's own axes have room for the first measure alone."""
+    runs: dict[str, list[History]] = {}
     series, total = [], len({record.setting.name_of_runs for record in records})
     for record in records:
-        setting = record.setting
-        drawn = choose_drawn(answers[setting.name], record)
-        if setting.name_of_runs not in runs:
-            with stage(f"recording {record.title}", len(runs), total):
-                runs[setting.name_of_runs] = make_runs(answers[setting.name], record, drawn)
-        series.append(_Series(record, drawn, runs[setting.name_of_runs], answers._shown[setting.name]))
+        answer, name = answers[record.setting.name], record.setting.name_of_runs
+        every = choose_drawn(answer, record)[: 1 if "ax" in canvas.style() else None]
+        if name not in runs:
+            with stage(f"recording {record.title}", len(runs), total), keeping_runs():
+                runs[name] = [make_runs(answer, record, drawn) for drawn in every]
+        shown = answers._shown[record.setting.name]
+        series += [_Series(record, drawn, runs[name][number], shown, number) for number, drawn in enumerate(every)]
     return series
 
 
 def _arrange(series: Sequence[_Series], units: Sequence[str]) -> list[_Panel]:
-    records, panels = [one.record for one in series], []
-    band_seeds, numbers = count_band_seeds(one.drawn for one in series), number_rivals(records)
-    for unit in units:
-        groups: dict[object, dict[str, _Series]] = {}
-        for one in series:
-            groups.setdefault(_key_of_panel(one.record.setting, unit), {})[name_of_rival(one.record)] = one
-        for group in groups.values():
-            first, *others = group.values()
-            if any(one.drawn.measure != first.drawn.measure for one in others):
-                raise UsageError("the settings record different errors; give all of them the same measure.")
-            title = ", ".join(name_place(first.record, records, _idle_quantities(first.record.setting, unit)))
-            panels.append(_Panel(unit, title, [first, *others], band_seeds, [numbers[typed] for typed in group]))
+    """Rivals must agree on their first measure.  Each further one has a panel for those that record it."""
+    records = [one.record for one in series]
+    groups: dict[tuple[str, str, object], dict[str, _Series]] = {}
+    for number, unit in itertools.product(sorted({one.measure_number for one in series}), units):
+        for one in (one for one in series if one.measure_number == number):
+            key = unit, one.drawn.measure if number else "", _key_of_panel(one.record.setting, unit)
+            groups.setdefault(key, {})[name_of_rival(one.record)] = one
+
+    numbers, panels = number_rivals(records), []
+    for (unit, *_), group in groups.items():
+        first, *others = group.values()
+        if any(one.drawn.measure != first.drawn.measure for one in others):
+            raise UsageError("the settings record different errors; give all of them the same measure.")
+        title = ", ".join(name_place(first.record, records, _idle_quantities(first.record.setting, unit)))
+        panels.append(_Panel(unit, title, [first, *others], [numbers[typed] for typed in group]))
     return panels
 
 
-def _make_axes(panels: int, units: int) -> tuple[Figure, list[Axes]]:
-    """Few panels stand in one row, and many have a row for each unit."""
+def _make_axes(panels: int, kinds: int) -> tuple[Figure, list[Axes]]:
+    """Few panels stand in one row, and many have a row for each kind, which is a measure against a unit."""
     if panels == 1:
         figure, axes = canvas.new_axes(COLUMN_WIDTH, ROW_HEIGHT + LEGEND_HEIGHT)
         return figure, [axes]
     figure = canvas.new_figure(PAGE_WIDTH, ROW_HEIGHT)
-    across = panels if panels < MOST_ACROSS else min(MOST_ACROSS, max(2, math.ceil(panels / units)))
+    across = panels if panels < MOST_ACROSS else min(MOST_ACROSS, max(2, math.ceil(panels / kinds)))
     across = 1 if canvas.is_narrow(figure) else across
     down = math.ceil(panels / across)
     figure.set_figheight(down * ROW_HEIGHT + LEGEND_HEIGHT)
     return figure, [figure.add_subplot(down, across, 1 + index) for index in range(panels)]
 
 
-def _make_curve(series: _Series, unit: str, band_seeds: int) -> Curve:
+def _make_curve(series: _Series, unit: str) -> Curve:
     """Within a round the workers' models are apart, so only the ends of rounds count, if enough are recorded."""
     runs = series.runs
     ends = runs.steps % steps_per_round(setup_of(runs)) == 0
@@ -196,45 +207,73 @@ def _make_curve(series: _Series, unit: str, band_seeds: int) -> Curve:
     if np.isnan(costs).any():
         raise Unsupported(f"the {unit} of {series.record.title}, which cannot be counted; choose another axis")
     errors = np.where(np.isfinite(errors), errors, math.nan)
-    arrival = float(np.interp(series.arrival, runs.steps[ends], costs, right=math.nan))
     has_own_length = series.record.setting.experiment.steps is not None
-    band = errors[:band_seeds]
-    return Curve(
-        costs, errors.mean(axis=0), band.min(axis=0), band.max(axis=0), costs[-1] if has_own_length else arrival
-    )
+    low, high = np.quantile(errors, QUARTILES, axis=0)
+    return Curve(costs, errors.mean(axis=0), low, high, costs[-1] if has_own_length else _cost_of_arrival(series, unit))
+
+
+def _cost_of_arrival(series: _Series, unit: str) -> float:
+    if not math.isfinite(series.arrival):
+        return math.nan
+    return series.record.cost.of(unit) if unit in UNITS else float(series.convert(np.array([series.arrival]), unit)[0])
 
 
 def _draw_runs(axes: Axes, panel: _Panel, scale: str | None, *, is_last: bool) -> list[Line2D]:
-    first = panel.rivals[0]
-    is_timed = any(one.drawn.is_tuned and one.drawn.measure == one.record.measure for one in panel.rivals)
-    target = first.record.target * first.first_error if is_timed else None
-    curves = [_make_curve(one, panel.unit, panel.band_seeds) for one in panel.rivals]
+    first, measure = panel.rivals[0], panel.rivals[0].drawn.measure
+    has_times = not first.record.leads_with_last and measure == first.record.measure
+    is_timed = has_times and (rises(measure) or any(one.drawn.is_tuned for one in panel.rivals))
+    target = value_at_target(first.runs, measure, first.record.target) if is_timed else None
+    curves = [_make_curve(one, panel.unit) for one in panel.rivals]
+    scale = scale or ("symlog" if differ_widely(curves) else "linear")
     lines = draw_curves(axes, curves, target, scale=scale, looks=panel.looks)
+    for series, curve, line in zip(panel.rivals, curves, lines, strict=True):
+        if (curve.high > curve.low).any():  # noise would turn dashes into dots
+            line.set_linestyle("-")
+        if target and math.isfinite(cost := _cost_of_arrival(series, panel.unit)):
+            axes.scatter(cost, target, RING_AREA, facecolors="white", edgecolors=line.get_color(), zorder=3)
 
-    measure = first.drawn.measure
     is_standard = measure in QUANTITIES and measure in setup_of(first.runs).standard
     error = f"${QUANTITIES[measure]}$" if is_standard else no_formula(name_error(measure).replace("_", " "))
     axes.set(xlabel=COSTS[panel.unit], ylabel=error, title=no_formula(panel.title))
-    values = np.concatenate([ends for curve in curves for ends in (curve.low, curve.mean, curve.high)])
-    if not rises(measure) and first.first_error > 0 and (is_standard or not (values <= 0).any()):
-        has_own_length = first.record.setting.experiment.steps is not None
-        low, high = _range_of_errors(curves, first.first_error, target, has_own_length=has_own_length)
-        margin = max(high / low, 2) ** axes.get_ymargin()
-        axes.set_ylim(low / margin, high * margin)
-        axes.set_yscale("log")
+    _scale_values(axes, panel, curves, target, is_standard=is_standard)
     if target and is_last:
         label_target(axes, target)
     return lines
 
 
+def _values_of(curves: Sequence[Curve]) -> np.ndarray:
+    return np.concatenate([ends for curve in curves for ends in (curve.low, curve.mean, curve.high)])
+
+
+def _scale_values(
+    axes: Axes, panel: _Panel, curves: Sequence[Curve], target: float | None, *, is_standard: bool
+) -> None:
+    """Errors have a logarithmic axis.  An accuracy has a linear one, and so has a user's measure that only rises."""
+    first = panel.rivals[0]
+    stable = [curve for curve, one in zip(curves, panel.rivals, strict=True) if not one.runs.growing.any()]
+    is_known = is_standard or first.drawn.measure in LOSSES
+    if rises(first.drawn.measure):
+        axes.yaxis.set_major_formatter(PercentFormatter(1))
+    elif not is_known and stable and all(curve.mean[-1] > curve.mean[0] for curve in stable):
+        low, high = np.nanmin(_values_of(stable)), np.nanmax(_values_of(stable))
+        margin = (high - low) * axes.get_ymargin()
+        axes.set_ylim(low - margin, high + margin)
+    elif first.first_error > 0 and (is_standard or not (_values_of(curves) <= 0).any()):
+        low, high = _range_of_errors(curves, stable, first, target)
+        margin = max(high / low, 2) ** axes.get_ymargin()
+        axes.set_ylim(low / margin, high * margin)
+        axes.set_yscale("log")
+
+
 def _range_of_errors(
-    curves: Sequence[Curve], initial: float, target: float | None, *, has_own_length: bool
+    curves: Sequence[Curve], stable: Sequence[Curve], first: _Series, target: float | None
 ) -> tuple[float, float]:
     """Neither a diverging run nor one that has reached the rounding errors may flatten the others."""
-    values = np.concatenate([ends for curve in curves for ends in (curve.low, curve.mean, curve.high)])
-    passing_peaks = [np.nanmax([curve.mean, curve.high]) for curve in curves if curve.mean[-1] < initial]
-    low, high = values[values > 0].min(), min(np.nanmax(values), max([HIGHEST * initial, *passing_peaks]))
-    if target and not has_own_length:
+    values, initial = _values_of(curves), first.first_error
+    peaks = [np.nanmax([curve.mean, curve.high]) for curve in curves if curve.mean[-1] < initial]
+    ends = [curve.mean[-1] for curve in stable]
+    low, high = values[values > 0].min(), min(np.nanmax(values), np.nanmax([HIGHEST * initial, *peaks, *ends]))
+    if target and first.record.setting.experiment.steps is None:
         low = max(low, target / BELOW_TARGET)
     elif low < ROUNDING_LEVEL * initial:
         low = SOLVED * initial
@@ -260,7 +299,8 @@ def _draw_bounds(axes: Axes, panel: _Panel, lines: Sequence[Line2D]) -> bool:
         low, high = axes.get_ylim()
         axes.set_ylim(low, max(high, HIGHEST * max(series.first_error, min(values))))
     axes.set_xlim(left, right)
-    scale_costs(axes, axes.get_xscale())
+    if axes.get_xscale() != "symlog":
+        scale_costs(axes, axes.get_xscale())
     return is_any_drawn
 
 

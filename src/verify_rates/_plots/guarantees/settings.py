@@ -1,4 +1,4 @@
-"""The figure of several guarantees: their times to the target against a latency, a bandwidth or another setting."""
+"""The figure of several guarantees: their times to the target, or their last values, against a varied quantity."""
 
 from __future__ import annotations
 
@@ -13,16 +13,17 @@ import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
+from matplotlib.ticker import PercentFormatter
 
 from verify_rates._experiment.record import LEARNING_RATES
 from verify_rates._experiment.runs import setup_of
-from verify_rates._experiment.times import describe_goal
+from verify_rates._experiment.times import describe_goal, name_error
 from verify_rates._guarantees.curves import with_errors
 from verify_rates._guarantees.grid import AMOUNTS, Setting, format_amount, short_name
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.axes import choose_shared_error, read_axis
 from verify_rates._guarantees.sweep.caption import caption_of_plot, records_for_plot
-from verify_rates._guarantees.sweep.names import name_curve, name_value
+from verify_rates._guarantees.sweep.names import list_last_measures, name_budget, name_curve, name_value
 from verify_rates._guarantees.sweep.record import Record, has_only_given_rates
 from verify_rates._guarantees.sweep.rows import learning_rate_of
 from verify_rates._guarantees.timing import Timing
@@ -34,6 +35,7 @@ from verify_rates._plots.history import QUANTITIES, SIZE, X_LABELS, check_format
 from verify_rates._pricing.number_formats import format_range
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import UsageError
+from verify_rates.solvers._losses import rises
 
 AXES = {"delta": r"compression ratio $\delta$", "tau": r"delay $\tau$", "H": "local steps $H$", "lr": "learning rate"}
 # The style and the marker of each kind of time.
@@ -73,12 +75,16 @@ def settings_figure(answers: Guarantees, path: str | Path | None = None, *, x: s
     if x in X_LABELS and len(answers) == 1:
         return guarantees_figure(list(answers._shown.values()), None, path, x, [None])
     records = records_for_plot(answers, x)
-    caption = caption_of_plot(answers, records, x, canvas.style().get("labels"))
+    caption = caption_of_plot(answers, records, x, canvas.style().get("labels"), setup=False)
     if x in X_LABELS:
         return _figure_of_errors(answers, records, path, x, caption)
     with nullcontext() if "ax" in canvas.style() else figures.context(canvas.settings("neurips")):
-        figure, axes = canvas.new_axes(*SIZE)
-        names = _draw_times(axes, answers, {record.setting.name: record for record in records}, x)
+        by_name = {record.setting.name: record for record in records}
+        if records[0].leads_with_last:
+            figure, names = _figure_of_last_values(by_name, x)
+        else:
+            figure, axes = canvas.new_axes(*SIZE)
+            names = _draw_times(axes, answers, by_name, x)
         timings = {name: Timing(shown) for name, shown in answers._shown.items()}
         about = {
             name: timing.answer.history.settings | timing.times | {"network": timing.clock and timing.clock.to_dict()}
@@ -140,6 +146,40 @@ def _with_curve(answer: Guarantee, like: Guarantee) -> Guarantee:
     if answer.measure or len(answer.history.values) > 1 or not is_standard:
         return answer
     return with_errors(answer, answer._timed_measure)
+
+
+def _figure_of_last_values(records: Mapping[str, Record], x: str) -> tuple[Figure, list[str]]:
+    """Give each measure a panel, and return the names of the curves.  The user's own axes have the first measure."""
+    every = list(records.values())
+    measures = list_last_measures(every)[: 1 if "ax" in canvas.style() else None]
+    if len(measures) == 1:
+        figure, axes = canvas.new_axes(*SIZE)
+        grid = [axes]
+    else:
+        figure = canvas.new_figure(*SIZE)
+        figure.set_figheight(figure.get_figheight() * (1 + len(measures)) / 2)
+        grid = list(figure.subplots(len(measures)))
+
+    curves: dict[str, list[Record]] = {}
+    for record in every:
+        label = no_formula(name_curve(record, every, along=x) or record.title)
+        curves.setdefault(label, []).append(record)
+        canvas.set_spellings(figure, {_typed_name(record.setting, x) or label: label})
+    for axes, measure in zip(grid, measures, strict=True):
+        places = _place_settings(axes, records, x)
+        for label, colour in colour_curves(curves, every).items():
+            values = {places[one.setting.name]: one.last[measure] for one in curves[label] if measure in one.last}
+            along = sorted(values)
+            axes.plot(along, [values[place].mean for place in along], "o-", ms=4, color=colour, label=label)
+            for place in (place for place in along if values[place].has_interval):
+                axes.vlines(place, values[place].low, values[place].high, color=colour, linewidth=1)
+        if rises(measure):
+            axes.yaxis.set_major_formatter(PercentFormatter(1))
+        axes.set(xlabel=AXES.get(x, no_formula(x)), ylabel=no_formula(name_error(measure)))
+    failure = "\nThe check is contradicted." if any(one.verdict is Verdict.CONTRADICTED for one in every) else ""
+    grid[0].set_title(f"After {name_budget(every)}{failure}")
+    _draw_legend(grid[0], {}, has_gaps=False)
+    return figure, list(curves)
 
 
 def _draw_times(axes: Axes, answers: Guarantees, records: Mapping[str, Record], x: str) -> list[str]:
