@@ -79,6 +79,7 @@ def test_hidden_logarithms_multiply_every_term():
     assert steps({"c_steps": 1, "accuracy": 1e-3}) == math.ceil(1001 * math.log(1002.001) ** 2)
 
 
+@pytest.mark.slow
 def test_a_defined_letter_need_not_be_a_probability():
     fields = {"steps": SGD, "exists": {"gamma": "gamma <= 1/(L*p)"}, **NONCONVEX}
     assert rate_behind(typed(**fields))

@@ -58,6 +58,7 @@ def test_without_time_the_whole_proof_is_printed():
     assert all(identity.holds for identity in whole.identities)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["sgd", "feedback", "nonconvex"])
 def test_the_check_fails_on_any_broken_weight(name):
     descent = short(name).identities[-1]

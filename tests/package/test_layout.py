@@ -74,6 +74,7 @@ def test_no_old_path_hides_a_file():
     assert [name for name in modules() if importlib.import_module(name).__name__ != name] == []
 
 
+@pytest.mark.slow
 def test_the_source_imports_no_old_path():
     """The type checker and the import contracts would not follow it."""
     files = (file for folder in FOLDERS for file in (ROOT / folder).rglob("*.py"))

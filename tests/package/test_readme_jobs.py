@@ -1,4 +1,4 @@
-"""Each job of the README, from the template to the answer, on a small input.  `make test` always runs these."""
+"""Each job of the README, from the template to the answer, on a small input.  CI always runs these."""
 
 import json
 
@@ -30,6 +30,7 @@ def run(tmp_path, monkeypatch):
     forget(tmp_path / "my_method.py")
 
 
+@pytest.mark.slow
 def test_a_theorem_in_latex(run, tmp_path):
     question = "rate my_method gamma=0.01 H=2 --functions smooth --sigma2 1 --workers 1"
     assert "Proved for my_method" in run(f"{question} --formula --formula-seconds 2 --latex theorem.tex")
@@ -37,7 +38,7 @@ def test_a_theorem_in_latex(run, tmp_path):
 
 
 def test_a_comparison_with_its_figure(run, tmp_path):
-    small = "--problem quadratic(n=2,d=4,mu=0.5,sigma2=0.01) --engine numpy --formula-seconds 0"
+    small = "--problem quadratic(n=2,d=4,mu=0.5,sigma2=0.01) --engine numpy --formula-seconds 0 --jobs 1"
     assert "my_method" in run(f"compare my_method(H=2) gd --latency 1ms:1s:2 --target 0.1 {small} --plot figure.pdf")
     assert (tmp_path / "figure.pdf").read_bytes().startswith(b"%PDF")
 

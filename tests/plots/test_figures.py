@@ -399,6 +399,7 @@ def test_a_folder_that_cannot_be_made_is_said(tmp_path):
         figures(tmp_path / "file" / "figures", only="methods")
 
 
+@pytest.mark.slow
 def test_a_comparison_shows_every_round_or_says_that_it_does_not():
     from verify_rates._plots.comparison import COMPARED, data_methods
 

@@ -68,6 +68,7 @@ def test_the_checker_knows_what_was_counted_from_a_mean():
         vr.certify(own_method(then_a_shared_gradient), {}, bound=Fraction(199, 100), **asked)
 
 
+@pytest.mark.slow
 def test_the_sentence_names_every_assumption():
     sentence = confirm(certified("bounded gradients"))
     assert "noise of variance 1, all workers drawing independently given the past" in sentence

@@ -9,8 +9,9 @@ from collections import Counter
 import pytest
 import shares
 
-COMPILED, RUNS, SOLVES = "runs of the compiled engine", "runs", "semidefinite programs"
-QUICK = {COMPILED: 0, RUNS: 100, SOLVES: 100}
+KERNELS, COMPILED = "compilations", "runs of the compiled engine"
+RUNS, SOLVES = "runs", "semidefinite programs"
+QUICK = {KERNELS: 0, COMPILED: 0, RUNS: 100, SOLVES: 100}
 SLOW = {RUNS: 3000, SOLVES: 1500}
 
 _counts = Counter()
@@ -29,10 +30,12 @@ def _counted(function, what):
 
 def pytest_sessionstart():
     import clarabel
+    from numba.core import compiler
 
     from verify_rates.solvers._engine import run
 
     run.run_on = _counted(run.run_on, RUNS)
+    compiler.compile_extra = _counted(compiler.compile_extra, KERNELS)
     clarabel.DefaultSolver = _counted(clarabel.DefaultSolver, SOLVES)
 
 

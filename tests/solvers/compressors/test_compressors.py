@@ -237,6 +237,7 @@ def test_top_k_against_a_stable_sort(k):
     assert np.array_equal(TopK(k)(v), expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", MEMBERS)
 def test_divergence_shows(spec):
     """A NaN is passed on by both versions, and quickselect ends."""
@@ -336,6 +337,7 @@ def test_k_above_d_is_refused_at_use(c, use):
         use(c)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("spec", ["topk:6", "randk:6"])
 def test_k_above_d_never_reads_beyond_the_vector(spec):
     kernel, params = get_compressor(spec).compiled()

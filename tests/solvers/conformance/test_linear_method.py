@@ -78,6 +78,7 @@ def test_a_ring_is_an_average_of_three_only():
         vr.worst_case("code", {}, steps=1, n=16)
 
 
+@pytest.mark.slow
 def test_the_code_runs_with_the_workers_that_are_asked():
     reading = vr.read(partial(descent, combine=partial(trimmed, share=0.02)), steps=12)
     assert "2, 3 and 20 workers" in str(vr.rate(reading, {}, mu=0.1, n=49))

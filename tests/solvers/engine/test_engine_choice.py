@@ -38,6 +38,7 @@ def test_the_counted_samples_and_calls_are_those_of_a_run(monkeypatch, method, b
     assert (sum(sizes), len(sizes)) == (steps * work.samples, steps * work.steps)
 
 
+@pytest.mark.slow
 def test_exact_gradients_are_compiled_long_before_small_batches():
     assert engine_choice.would_compile(plan_of("scaffold", one_hot(8000), 10_000), 1)
     assert not engine_choice.would_compile(plan_of("scaffold", one_hot(8000, 4), 10_000), 1)

@@ -468,6 +468,7 @@ def test_fields_may_change_places():
     assert difference(run(steps=7, engine="numpy"), run(steps=7)) < AGREE
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("late", [2, 200])
 def test_compiled_code_does_not_read_beyond_a_queue(late):
     def beyond(s, w, h, t):

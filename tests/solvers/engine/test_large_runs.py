@@ -194,6 +194,7 @@ def test_a_change_in_place_reaches_every_name():
     compare(Method("scales", scales, Model, Numbers), {"gamma": 0.1}, on_tape=False)
 
 
+@pytest.mark.slow
 def test_a_mistake_in_a_measure_names_its_line():
     with pytest.raises(UsageError, match=r"test_large_runs\.py"):
         simulate("gd", PROBLEM, {"gamma": 0.1}, steps=1, measures=lambda s, w, h: vr.sqnorm(w, s.x - np.ones(3)))
@@ -213,6 +214,7 @@ def test_loops_in_a_step_need_no_more_memory():
     assert peak_of(run) < 5 * 8 * problem.n * problem.d
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("engine", "large"), [("numpy", 10**9), ("numba", 10**9), ("numba", 0)])
 def test_more_faulty_workers_than_workers_are_refused(engine, large, monkeypatch):
     def flips(s, w, h, t):

@@ -71,6 +71,7 @@ def test_a_slow_compiler_is_announced_and_changes_no_bit(monkeypatch):
     assert "of 80000 steps are done, function_gap went from" in lines[0]
 
 
+@pytest.mark.slow
 def test_the_arrays_go_on_if_nothing_compiles(early, monkeypatch):
     def refuse(*given):
         raise Unsupported("no compiler")

@@ -143,11 +143,13 @@ def test_a_test_on_a_schedule_goes_both_ways():
     assert "compiled_alone" not in history.settings
 
 
+@pytest.mark.slow
 def test_a_late_division_by_zero_is_no_divergence():
     with pytest.raises((ZeroDivisionError, UsageError), match="by zero"):
         simulate(descent(lambda h, t: h.gamma / (t - 500)), PROBLEM, {"gamma": 0.1}, steps=1000)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("word", "missing"), [(vr.compress, "compressor"), (vr.gossip, "topology")])
 def test_a_word_of_one_late_step_needs_its_part(word, missing):
     def step(s, w, h, t):

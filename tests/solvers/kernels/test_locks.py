@@ -16,6 +16,7 @@ def first(memory):
     return memory[0]
 
 
+@pytest.mark.slow
 def test_a_kernel_is_locked_while_it_compiles(tmp_path, monkeypatch):
     monkeypatch.setenv("VERIFY_RATES_CACHE", str(tmp_path))
     locked = []

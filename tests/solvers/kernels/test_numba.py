@@ -110,6 +110,7 @@ def test_a_dispatcher_uses_our_cache_and_survives_damage(tmp_path, monkeypatch):
     assert [loaded(), loaded()] == [False, True]
 
 
+@pytest.mark.slow
 def test_code_that_cannot_be_stored_still_runs(tmp_path, monkeypatch, caplog):
     monkeypatch.setenv("VERIFY_RATES_CACHE", str(tmp_path))
     (tmp_path / "kernels").write_text("a file, not a folder")

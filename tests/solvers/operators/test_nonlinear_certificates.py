@@ -88,6 +88,7 @@ def test_a_changed_certificate_is_refused(name, change, reason):
         check_rate(data)
 
 
+@pytest.mark.slow
 def test_a_measure_cannot_call_an_operator_that_is_no_function():
     data = copy.deepcopy(certificate("sign"))
     next(call for call in data["measure"]["calls"] if call[0] == "operate")[2] = ["robust_mean", "1"]

@@ -487,6 +487,7 @@ def test_what_only_looks_like_adam_is_refused(method, reason):
         rate(method, {"gamma": 1e-3}, d=1, **ONE)
 
 
+@pytest.mark.slow
 def test_weight_decay_is_refused_since_it_leaves_any_gradient():
     with pytest.raises(vr.Unsupported, match="weight decay"):
         rate("adam", {"gamma": 1e-3, "wd": 0.1}, d=1, **ONE)

@@ -166,6 +166,7 @@ def test_a_condition_says_that_it_reads_all_workers():
     assert r"\tfrac1n \textstyle\sum_i \|g_i - p\|^2 \le \beta\,\langle p, p \rangle" in rate.latex()
 
 
+@pytest.mark.slow
 def test_the_dimension_and_the_index_of_entries_keep_their_letters():
     assert field_symbol("d") == r"\mathtt{d}" and r"$1 \le d$" in theorem("signum").latex()
     assert size_of("grad_clipped_entries.l").text == "[sum_e min(d_e f(@)^2, l |d_e f(@)|)]"

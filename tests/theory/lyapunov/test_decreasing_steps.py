@@ -238,6 +238,7 @@ def test_the_printed_bound_is_at_least_the_one_that_is_computed():
     assert Fraction(str(found.shift)) <= Fraction(100, 3)
 
 
+@pytest.mark.slow
 def test_rounds_to_gives_the_first_round_below_the_target():
     k = sgd().rounds_to(1e-3, D=5)
     assert sgd().bound(k, D=5) <= 1e-3 < sgd().bound(k - 1, D=5)

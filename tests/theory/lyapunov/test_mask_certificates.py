@@ -24,6 +24,7 @@ def certificate():
     return vr.certify_rate("loscar", {"gamma": 0.02 / L, "H": 2, "Q": 1}, **PROBLEM)
 
 
+@pytest.mark.slow
 def test_a_rate_with_a_mask_is_confirmed(certificate):
     assert "keeps every entry with a probability of at least (1/4)" in confirm_rate(certificate)
     assert certificate["problem"]["delta"] is None

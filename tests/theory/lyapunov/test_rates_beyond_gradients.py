@@ -273,6 +273,7 @@ def test_a_forgery_is_refused(job, change, why):
         check_rate(forged(job, change))
 
 
+@pytest.mark.slow
 def test_the_coins_must_be_those_of_the_named_method():
     certificate = forged("fedprox", lambda c: c.update(coins=["1"]))
     check_rate(certificate)

@@ -71,6 +71,7 @@ def test_every_rate_has_a_certificate(job):
     assert f"called {JOBS[job][0]}," in confirm(stored(job))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("job", "name", "truth"),
     [
@@ -94,6 +95,7 @@ def test_closed_forms(job, name, truth):
     assert truth <= getattr(answer(job), name) <= truth * (1 + 1e-4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("job", ["ef21", "scaffold", "nids", "diana"])
 def test_a_method_with_a_fixed_point_has_the_floor_zero(job):
     assert answer(job).floor == 0
@@ -191,6 +193,7 @@ def test_no_run_on_rotations_passes_the_bound_and_some_come_near(job):
     assert 0.7 < max(shares) <= 1
 
 
+@pytest.mark.slow
 def test_own_minimisers_leave_a_floor():
     """Two workers have the gradients ``c (x + 2)`` and ``c (x - 2)``, where c is 1/2 or 1, so they are 1 and -1 at 0.
 

@@ -63,6 +63,7 @@ def test_no_budget_uses_more_than_it_has():
             budget.activation("ring", share)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("column", ["p", "lambda_2", "alpha", "rho", "periodic"])
 def test_the_table_breaks_with_another_digit(monkeypatch, column):
     assert budget.table(0.5, column).lower < 1e-4

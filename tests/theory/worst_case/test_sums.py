@@ -123,6 +123,7 @@ def test_show_gives_a_sum_and_its_rate():
     assert entry.facts["sum, for example"] == COMPOSITE and "factor 0.9801 " in entry.readings["contraction"].says
 
 
+@pytest.mark.slow
 def test_the_lasso_agrees_with_scikit_learn():
     from sklearn.linear_model import Lasso
 

@@ -64,6 +64,7 @@ def test_a_stored_certificate_gives_its_theorem(name, conditions, line):
     assert theorem.bound.limit(latex=True) in theorem.latex()
 
 
+@pytest.mark.slow
 def test_the_letters_of_a_summed_round_are_those_of_the_method():
     gamma, L, H, n, k, F0, sigma2, zeta2 = map(symbol, "gamma L H n k F0 sigma2 zeta2_sup".split())  # noqa: SIM905
     drift = gamma**2 * L**2 * (H - 1) * (12 * sigma2 + 13 * H * zeta2)

@@ -42,6 +42,7 @@ def test_another_step_under_the_same_name_has_no_stored_theorem():
         law_for(impostor, "nonconvex", seconds=0)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("method", "hyper"), [("scaffold", {"alpha": 0.5}), ("delayed_sgd", {"tau": 0})])
 def test_a_stored_theorem_is_not_used_outside_its_region(method, hyper):
     with pytest.raises(vr.Unsupported):

@@ -58,6 +58,7 @@ def test_the_powers_of_L_are_put_back():
     assert "L^2*gamma^2/" in certificate("compression")["bound"]["floor"]["zeta2_sup"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("old", "new", "reason"),
     [
