@@ -32,6 +32,24 @@ def local_progress(x, grad, gamma, H, correction=0):
     return x - local
 
 
+def local_sgd(x, grad, *, H, gamma):
+    while True:
+        x = x - mean(local_progress(x, grad, gamma, H))
+        yield x
+
+
+def gd(x, grad, *, gamma):
+    return local_sgd(x, grad, H=1, gamma=gamma)
+
+
+def delayed_sgd(x, grad, *, tau, gamma):
+    return co2(x, grad, H=1, tau=tau, gamma=gamma, alpha=1, beta=0)
+
+
+def sgd_momentum(x, grad, *, gamma, beta):
+    return co2(x, grad, H=1, tau=0, gamma=gamma, alpha=1, beta=beta)
+
+
 def local_momentum(x, grad, *, H, gamma, beta):
     momentum = 0
     while True:

@@ -1,4 +1,4 @@
-"""Three objectives in plain NumPy.  The workers' models have the shape (grid points, seeds, n, d)."""
+"""Objectives in plain NumPy.  The workers' models have the shape (grid points, seeds, n, d)."""
 
 from functools import cached_property
 
@@ -9,6 +9,8 @@ from scipy.special import expit, softmax
 
 class Objective:
     """A mean loss plus lam/2 ||x||^2.  The samples are sorted by label, and cut into n equal shards."""
+
+    measure = "function_gap"
 
     def __init__(self, A, y, *, n, m, lam, batch=None):
         rows = np.random.default_rng(0).permutation(len(y))[: n * m]
@@ -24,9 +26,13 @@ class Objective:
         return np.zeros(self.A.shape[1])
 
     @cached_property
+    def minimiser(self):
+        return minimize(self.value, self.start, jac="3-point", tol=1e-12).x
+
+    @cached_property
     def floor(self):
         """The value from which the error is counted."""
-        return minimize(self.value, self.start, jac="3-point", tol=1e-12).fun
+        return self.value(self.minimiser)
 
     def value(self, x):
         return self.losses(x).mean(axis=-1) + self.lam / 2 * (x * x).sum(axis=-1)
@@ -68,6 +74,36 @@ class Logistic(Linear):
 
     def slopes(self, margins, y):
         return -y * expit(-y * margins)
+
+
+class LogisticByDistance(Logistic):
+    measure = "distance"
+
+    def relative_error(self, x):
+        return ((x - self.minimiser) ** 2).sum(axis=-1) / ((self.start - self.minimiser) ** 2).sum()
+
+
+class Sigmoid(Linear):
+    """A smooth share of wrong answers, which is not convex."""
+
+    family = "sigmoid"
+    measure = "grad_norm"
+    first_margin = -1.3
+
+    @cached_property
+    def start(self):
+        """The shortest model with this mean margin, at which the toolkit starts too."""
+        direction = self.y @ self.A / len(self.y)
+        return self.first_margin * direction / (direction @ direction)
+
+    def slopes(self, margins, y):
+        return -y / (2 + 2 * np.cosh(margins))
+
+    def squared_gradient(self, x):
+        return ((self.slopes(x @ self.A.T, self.y) @ self.A / len(self.y) + self.lam * x) ** 2).sum(axis=-1)
+
+    def relative_error(self, x):
+        return self.squared_gradient(x) / self.squared_gradient(self.start)
 
 
 class Network(Objective):
