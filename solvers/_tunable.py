@@ -16,8 +16,8 @@ TIES = ("delta", "sampled/n")  # values that follow from the run
 class Tunable:
     """A hyper-parameter that is tuned together with the learning rate, unless the user gives its value.
 
-    The range is searched by factors.  One that begins at 0 is first scanned from end to end, and its least positive
-    values are about a thousandth of ``high``.  If it ends below 1, it is also searched by factors of 1 - value.
+    The range is scanned from end to end, and then searched by factors.  If it begins at 0, its least positive values
+    are about a thousandth of ``high``, and if it then ends below 1, it is also searched by factors of 1 - value.
 
     Attributes
     ----------

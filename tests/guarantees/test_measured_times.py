@@ -165,6 +165,14 @@ def test_a_range_from_zero_is_searched(high, default):
     assert tuned.steps <= 1.2 * polyak.steps < math.inf
 
 
+@pytest.mark.exhaustive(in_ci=["1e-06-1e-06"])
+@pytest.mark.parametrize(("low", "default"), [(1e-6, 1e-6), (1e-8, 1e-7)])
+def test_a_positive_range_is_searched_beyond_a_flat_start(low, default):
+    polyak = tune(with_friction("a").replace(lr=3.7, a=0.12))
+    tuned = tune(with_friction("a", vr.Tunable("friction", low, 0.5), default))
+    assert tuned.steps <= 1.2 * polyak.steps < math.inf
+
+
 @pytest.mark.parametrize(
     "declared", [*COMMON.values(), *(vr.Tunable("a", 0, high) for high in (1e-6, 5e-4, 0.5, 0.9999, 1, 300))], ids=repr
 )

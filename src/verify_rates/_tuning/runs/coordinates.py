@@ -53,10 +53,10 @@ class Coordinate(NamedTuple):
     def scanned_places(self) -> list[float]:
         """The places that are tried before the first descent.
 
-        Near 0 a value does nothing, so a local search would find no slope there.  A common value needs no scan, since
-        theory says where it starts.
+        Over much of a wide range a value may do nothing, so a local search would find no slope there.  A common value
+        needs no scan, since theory says where it starts.
         """
-        return [] if self._is_common or self.declared.low > 0 else np.linspace(*self.ends, SCANNED).tolist()
+        return [] if self._is_common else np.linspace(*self.ends, SCANNED).tolist()
 
     def of(self, value: float) -> float:
         value = self._clipped(value)
