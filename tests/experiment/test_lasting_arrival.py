@@ -50,6 +50,12 @@ def test_a_noisy_time_does_not_jump_with_the_length_of_the_runs():
     assert (errors[100:] > 0.1 * errors[0]).any(), "the mean should rise above the target now and then"
 
 
+def test_sparse_records_hide_no_arrival_long_before_their_own():
+    problem = "quadratic(n=1, d=4, mu=0.5, sigma2=1)"
+    e = vr.Experiment("gd(lr=0.1)", problem, steps=400, seeds=4, measure="distance", target=0.07, engine="numpy")
+    assert steps_of(e, seed=7, every=20) == steps_of(e, seed=7, every=1) < 100
+
+
 def arrival(means):
     record = _noisy_arrival(np.arange(len(means)), np.array(means, float), 1.0)
     return record if record < len(means) else math.inf

@@ -27,6 +27,7 @@ with later():
 # The round of an arrival is found exactly up to so many rounds, and a later one to the share COARSE.
 EXACT_ROUNDS, COARSE = 2000, 0.05
 FLAT = 0.75  # times the target; a mean that stays above it is flat
+NEAR = 2  # times the target; noise may carry such a mean below it
 SMOOTH_RECORDS = 5  # fewer may fall one after the other by chance
 NOISY_SPACING = 1 / 32  # the most between the records around such an arrival, as a share of its steps
 SAME_RUNS = 1e-3  # relative; another engine may round a repeated run differently
@@ -64,7 +65,8 @@ def lasting_arrival(history: History, setup: Setup, name: str, measure: object, 
             return math.inf if record else 0
         reached = int(steps[record])
         may_hide_dip = may_hide_dip or (is_noisy and _may_hide_dip(steps, values, record, error))
-        if may_hide_dip and _has_gaps(steps, around := _records_around(reached, last, period)):
+        near = int(steps[max(0, np.argmax(values <= NEAR * error) - 1)])
+        if may_hide_dip and _has_gaps(steps, around := _records_around(near, reached, last, period)):
             add_records(around, until=around[-1])
         elif _has_gaps(steps, before := _records_before(reached, int(steps[record - 1]), period)):
             add_records(before, until=reached)
@@ -85,10 +87,13 @@ def _may_hide_dip(steps: np.ndarray, means: np.ndarray, record: int, error: floa
     return not is_smooth or bool(_averages_of_stays(steps, means)[record] > FLAT * error)
 
 
-def _records_around(reached: int, last: int, period: int) -> range:
-    """Return the records that a noisy arrival needs.  Their distance doubles with it, so that runs share them."""
+def _records_around(near: int, reached: int, last: int, period: int) -> range:
+    """Return the records that a noisy arrival needs.  Their distance doubles with it, so that runs share them.
+
+    From the step ``near`` on, the mean is so close to the target that it may arrive between any two records.
+    """
     spacing = period * 2 ** max(0, math.floor(math.log2(NOISY_SPACING * reached / period)))
-    first = spacing * math.floor(reached / curve.STAYS / spacing)
+    first = spacing * math.floor(min(near, reached / curve.STAYS) / spacing)
     return range(first, min(math.ceil(curve.STAYS * reached) + spacing, last + 1), spacing)
 
 
