@@ -25,7 +25,7 @@ from verify_rates.problems import get_problem
 TRUE_SEEDS = 2048
 GRID_SEEDS = 128
 FINALISTS = 3
-SEED_COUNTS = (None, 8, 3)  # the usual number, and those of costly runs
+SEED_COUNTS = (None, 32, 8, 3)  # the usual number, that of a costly run, and fewer
 LATENCIES = (0.001, 0.003, 0.01, 0.03, 0.1, 0.3)
 NETWORK = {"bandwidth": "10Gbit/s", "compute": "100ms", "size": "50MB"}
 CLEAR, NEAR = 1.3, 1.6  # factors between these are the hardest that must be decided

@@ -6,6 +6,7 @@ The grid shares no code with the tuner.  It calls ``simulate`` and ``timeline``,
 import itertools
 import math
 import sys
+from functools import cache
 from pathlib import Path
 
 import numpy as np
@@ -26,7 +27,9 @@ OWN = {
 }
 LATENCIES = (0.01, 1.0)
 STEP_SIZES = 2.0 ** np.arange(-8, 6.1, 0.5)  # over L
-FINALISTS = 4  # of each method and network; eight new seeds measure them
+FINALISTS = 4  # of each method and network, which new seeds have measured and which stay at the target
+SEARCH_SEEDS, FINAL_SEEDS, LONG_SEEDS = 2, 128, 16
+SEARCH_RECORDS, FINAL_RECORDS = 30, 100
 MOST = 1.25
 MOST_IMBALANCE = 2  # samples of the larger class for each of the smaller one
 
@@ -34,17 +37,17 @@ TEXT = """## Tuning against a full grid
 
 `python benchmarks/tuning.py {arguments}` divides the simulated times of `compare` by the best ones of a full grid.
 The grid has 29 learning rates with the ratio 1.41, and the batches, H, tau or 1/delta in powers of 2.
-It also has exact gradients. Two seeds pick its four best points, and eight others evaluate them.
+It also has exact gradients. Two seeds sort its points, and 128 others measure them until four have passed.
+A point passes by the [rule of arrival](../reference/compare.md#when-runs-have-arrived), in the grid's own code.
 Each cell has the latencies 10 ms and 1 s. A dash means that no point of the grid came within 1.25 times.
 
 | task | {methods} |
 | --- | --- | --- | --- | --- |
 {rows}
 
-The grid does not test for a later divergence. In the first row it wins with a learning rate whose run touches the
-target and then leaves it, which `compare` rejects.
-On the sigmoid loss, one round with just the right learning rate can end on a plateau, and a local search misses that.
-On `a1a`, always naming the larger class is such a plateau, so this loss gets equally many samples of both classes.
+The script fails at a ratio above 1.25, and so on Local SGD with the sigmoid loss of `breast_cancer`.
+One round with just the right learning rate suffices there, but the local search ends at two.
+On `a1a`, always naming the larger class is a plateau of that loss, so it gets equally many samples of both classes.
 The rows of `breast_cancer` are not held out.
 """
 
@@ -64,22 +67,54 @@ def tasks_on(data):
     return convex, nonconvex
 
 
-def steps_to_target(task, method, own, gamma, most, seeds, seed):
-    """The first record below the target whose mean over the next half as many steps is below it too."""
+def mean_errors(task, method, own, gamma, *, steps, every, seeds, seed):
+    """The seeds' mean error at each record, as a multiple of the target."""
     convex = task.name == "logistic"
     hyper = {name: value for name, value in own.items() if name != "delta"}
-    period = own.get("H", 1)
-    every = period * math.ceil(most / period / 30)
-    options = {"seeds": seeds, "seed": seed, "measures": ["distance" if convex else "grad_norm"], "jobs": 1}
+    options = {"seeds": seeds if task.stochastic else 1, "seed": seed, "jobs": 1}
+    options |= {"measures": ["distance" if convex else "grad_norm"]}
     options |= {"compressor": f"topk:{round(own['delta'] * task.d)}"} if "delta" in own else {}
-    steps = every * math.ceil(1.5 * most / every + 1)
     run = simulate(method, task, hyper | {"gamma": gamma}, steps=steps, every=every, **options)
     (values,) = run.values.values()
-    errors = values.mean(axis=0) / values[0, 0] / TARGETS[convex]
+    return values.mean(axis=0) / values[0, 0] / TARGETS[convex]
+
+
+def steps_to_target(task, method, own, gamma, most, records, **seeds):
+    """The first record below the target whose mean over the next half as many steps is below it too."""
+    period = own.get("H", 1)
+    every = period * math.ceil(most / period / records)
+    steps = every * math.ceil(1.5 * most / every + 1)
+    errors = mean_errors(task, method, own, gamma, steps=steps, every=every, **seeds)
     for k in range(1, int((len(errors) - 1) / 1.5) + 1):
         if errors[k] <= 1 and errors[k : math.ceil(1.5 * k) + 1].mean() <= 1:
             return k * every
     return math.inf
+
+
+def leaves_target(task, method, own, gamma, needed):
+    """The test of docs/reference/compare.md, under "When runs have arrived"."""
+    convex, period = task.name == "logistic", own.get("H", 1)
+    steps = max(min(20 * needed, 3000), 4 * needed if convex and task.stochastic else 0)
+    every = period * math.ceil(steps / period / FINAL_RECORDS) if task.stochastic else period
+    steps = every * math.ceil(steps / every)
+    errors = mean_errors(task, method, own, gamma, steps=steps, every=every, seeds=LONG_SEEDS, seed=3)
+    later = errors[every * np.arange(len(errors)) > 1.5 * needed]
+    if not np.isfinite(errors).all():
+        return True
+    if len(later) < 2:
+        return False
+    if convex and not task.stochastic:
+        return later.max() > 2
+    first, second = (half.mean() for half in np.array_split(later, 2))
+    return second > 1.25 if convex else min(first, second) > 2
+
+
+@cache
+def lasting_steps(task, method, own, gamma, expected):
+    """The steps of new seeds; infinite if they leave the target again.  `own` has pairs, so that it can be a key."""
+    run = (task, method, dict(own), gamma)
+    steps = steps_to_target(*run, 2 * expected, FINAL_RECORDS, seeds=FINAL_SEEDS, seed=2)
+    return math.inf if math.isinf(steps) or leaves_target(*run, steps) else steps
 
 
 def paces(task, method, own, batches):
@@ -106,16 +141,23 @@ def by_grid(task, method, measured):
         pace = paces(task, method, own, batches)
         most = (MOST * measured / pace).max()
         for gamma in STEP_SIZES / task.constants.L if most >= own.get("H", 1) * (1 + own.get("tau", 0)) else ():
-            run = (averaged, method, own, gamma)
-            found.append((steps_to_target(*run, most, seeds=2, seed=1), pace, run))
-    best = np.full(len(LATENCIES), math.inf)
-    for link in range(len(LATENCIES)):
-        for steps, pace, run in sorted(found, key=lambda one: one[0] * one[1][link])[:FINALISTS]:
+            steps = steps_to_target(averaged, method, own, gamma, most, SEARCH_RECORDS, seeds=SEARCH_SEEDS, seed=1)
             if steps < math.inf:
-                seconds = pace * steps_to_target(*run, 2 * steps, seeds=8, seed=2)
-                print(" ", link, run[0].batch, *run[1:], seconds[link], file=sys.stderr)
-                best = np.minimum(best, seconds)
-    return best
+                found.append((steps, pace, (averaged, method, tuple(own.items()), gamma)))
+    return np.array([fewest_seconds(found, link) for link in range(len(LATENCIES))])
+
+
+def fewest_seconds(found, link):
+    """Measure the points with new seeds, from the fastest of the search on, until enough have passed."""
+    finalists = []
+    for expected, pace, run in sorted(found, key=lambda one: one[0] * one[1][link]):
+        if len(finalists) == FINALISTS:
+            break
+        seconds = pace[link] * lasting_steps(*run, expected)
+        print(" ", link, run[0].batch, *run[1:], expected, seconds, file=sys.stderr)
+        if seconds < math.inf:
+            finalists.append(seconds)
+    return min(finalists, default=math.inf)
 
 
 def ratios(task):
