@@ -65,7 +65,7 @@ def lasting_arrival(history: History, setup: Setup, name: str, measure: object, 
             return math.inf if record else 0
         reached = int(steps[record])
         may_hide_dip = may_hide_dip or (is_noisy and _may_hide_dip(steps, values, record, error))
-        near = int(steps[max(0, np.argmax(values <= NEAR * error) - 1)])
+        near = int(steps[max(0, int(np.argmax(values <= NEAR * error)) - 1)])
         if may_hide_dip and _has_gaps(steps, around := _records_around(near, reached, last, period)):
             add_records(around, until=around[-1])
         elif _has_gaps(steps, before := _records_before(reached, int(steps[record - 1]), period)):
