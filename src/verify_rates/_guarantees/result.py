@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import importlib
+import logging
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from pathlib import Path
@@ -318,6 +319,21 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
     def _finish_tunings(self) -> list[TunedRuns]:
         return [one._tuning.runs for one in self.values() if one._tuning]
 
+    def _as_far_as_tuned(self) -> Guarantees:
+        """Return a copy whose unfinished tunings count as interrupted."""
+        return self._with_tunings({name: one._tuning.ended_now() for name, one in self.items() if one._tuning})
+
+    def _draw(self, draw: Callable[[Guarantees], Figure], path: str | Path | None) -> Figure:
+        """After Ctrl-C in the tuning, draw what is finished, unless that would replace a file."""
+        try:
+            return draw(self)
+        except KeyboardInterrupt:
+            are_finished = [one._tuning.is_finished for one in self.values() if one._tuning]
+            if all(are_finished) or not any(are_finished) or (path and Path(path).expanduser().exists()):
+                raise
+        logging.getLogger("verify_rates").warning("Interrupted, so the figure lacks some of the tuned runs.")
+        return draw(self._as_far_as_tuned())
+
     def _with_tunings(self, tunings: Mapping[str, PendingTuning]) -> Guarantees:
         answers, shown = (
             {name: one._with_tuning(tunings.get(name)) for name, one in group.items()}
@@ -333,7 +349,7 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         under the bounds; ``plot_errors`` has the tuned ones.
         ``caption=False`` leaves the caption out, and so does a given ``ax``.
         """
-        return views.figure(self, path, x=x, style=style)
+        return self._draw(lambda answers: views.figure(answers, path, x=x, style=style), path)
 
     def plot_errors(
         self,
@@ -350,7 +366,8 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         network, and otherwise rounds and bits.  A setting whose learning rate you have given is drawn at that rate.
         ``bounds=True`` adds the proved bounds that are on the same error, and ``xscale`` is "linear" or "log".
         """
-        return views._drawn_by("_ERRORS", self, path, x=x, bounds=bool(bounds), xscale=xscale, style=style)
+        options: dict = {"x": x, "bounds": bool(bounds), "xscale": xscale, "style": style}
+        return self._draw(lambda answers: views._drawn_by("_ERRORS", answers, path, **options), path)
 
     def latex(self, *, labels: Sequence[str] | Mapping[str, str] | None = None) -> Latex:
         """A bare table of the tuned and the proved costs, which fits one column and needs no package."""

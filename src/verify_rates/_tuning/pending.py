@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import math
+import time
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
-from functools import cached_property
+from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from verify_rates._experiment.record import Experiment
+from verify_rates._pricing.number_formats import format_number
+from verify_rates._pricing.run_seconds import RunClock
 from verify_rates._support.lazy_imports import later
-from verify_rates._support.progress import shown
+from verify_rates._support.progress import is_wanted, meanwhile, shown
 from verify_rates._tuning.tuned_runs import TunedRuns, TuningQuestion
 from verify_rates._work.process_pool import Pool
 from verify_rates.problems._edits import require_unedited
@@ -18,24 +20,54 @@ from verify_rates.problems._edits import require_unedited
 with later():
     from verify_rates._tuning.one_experiment import tune_experiment
 
+LONG_WAIT = 10.0  # seconds of tuning after which each time is shown as soon as it is known
+INTERRUPTED = TunedRuns(shortfall="the tuning was interrupted")
+
 
 @dataclass(eq=False)
 class Tunings:
-    """Those of one sweep, by the names of their runs."""
+    """Those of one sweep, by the names of their runs.  After an interrupt, the next reader makes the missing ones.
+
+    If all have ``one_network`` each, their times can be told in seconds.
+    """
 
     questions: Mapping[str, TuningQuestion]
     pool: Pool
+    one_network: bool = False
+    finished: dict[str, TunedRuns] = field(default_factory=dict)
 
-    @cached_property
-    def results(self) -> dict[str, TunedRuns]:
+    def runs_of(self, name: str) -> TunedRuns:
+        if name not in self.finished:
+            self._finish()
+        return self.finished[name]
+
+    def _finish(self) -> None:
         """The call may lie far back, so a user's part may have changed, and a cluster may have closed."""
-        names, questions = list(self.questions), list(self.questions.values())
+        names = [name for name in self.questions if name not in self.finished]
+        questions = [self.questions[name] for name in names]
         for question in questions:
             question.setup._require_unchanged()
             require_unedited(question.setup.problem)
+
         stages = [f"tuning {self._title(name)}" for name in names]
+        began, untold = time.monotonic(), []
         with shown("guarantee"):
-            return {names[index]: runs for index, runs in self.pool.or_local().map(_tune, questions, stages)}
+            for index, runs in self.pool.or_local().map(_tune, questions, stages):
+                self.finished[names[index]] = runs
+                untold.append(names[index])
+                has_more = len(self.finished) < len(self.questions)
+                if has_more and is_wanted() and time.monotonic() - began >= LONG_WAIT:
+                    while untold:
+                        meanwhile(self._describe_time(untold.pop(0)))
+
+    def _describe_time(self, name: str) -> str:
+        runs, question = self.finished[name], self.questions[name]
+        if not math.isfinite(runs.steps):
+            return f"{self._title(name)} has no tuned time, since {runs.shortfall}"
+        needed = f"{runs.steps:,.0f} {'step' if runs.steps == 1 else 'steps'}"
+        if self.one_network and (network := question.setup._on_network(None)) is not None:
+            needed = f"{format_number(RunClock(question.setup, network).seconds_after(runs.steps))} s ({needed})"
+        return f"{self._title(name)} reaches the target in {needed}"
 
     def _title(self, name: str) -> str:
         return name.replace("method=", "") or self.questions[name].asked._method.name
@@ -53,7 +85,16 @@ class PendingTuning(NamedTuple):
 
     @property
     def runs(self) -> TunedRuns:
-        return self.among.results[self.name]
+        return self.among.runs_of(self.name)
+
+    @property
+    def is_finished(self) -> bool:
+        return self.name in self.among.finished
+
+    def ended_now(self) -> PendingTuning:
+        """Return a copy that tunes nothing more."""
+        finished = dict.fromkeys(self.among.questions, INTERRUPTED) | self.among.finished
+        return self._replace(among=replace(self.among, finished=finished))
 
     @property
     def has_given_rate(self) -> bool:

@@ -16,12 +16,12 @@ from verify_rates.solvers._engine.history import Setup
 
 @dataclass(frozen=True)
 class TuningQuestion:
-    """What is to be tuned.
+    """What is to be tuned.  No proof and no checked run has a part in it, beyond the choice of the measure.
 
     Attributes
     ----------
     asked : the experiment with the user's values alone.  These never change.
-    setup : of some runs of it, which remember their step.
+    setup : of its first step, which remembers the step function.
     max_steps : a run that needs more is cut.
     """
 

@@ -9,7 +9,9 @@ import logging
 import warnings
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Self
 
 import click
 
@@ -129,8 +131,20 @@ class Output:
         try:
             answers._finish_tunings()
         except KeyboardInterrupt:  # the verdict needs no tuning
-            self.show_guarantees(answers._with_tunings({}))
+            self._sparing_files()._show(answers._as_far_as_tuned())
             raise
+        if answers._unfinished:
+            self._sparing_files()._show(answers)
+            raise KeyboardInterrupt
+        self._show(answers)
+        return EXIT_CODES[answers.verdict] if answers._has_proofs else 0
+
+    def _sparing_files(self) -> Self:
+        """Return the output of an interrupted command, whose partial results replace no file."""
+        paper = self.paper and replace(self.paper, errors=_if_new(self.paper.errors), latex=_if_new(self.paper.latex))
+        return replace(self, plot=_if_new(self.plot), csv=_if_new(self.csv), paper=paper)
+
+    def _show(self, answers: result.Guarantees) -> None:
         if self.csv:
             answers.to_csv(self.csv)
         if not self.as_json:
@@ -150,9 +164,6 @@ class Output:
                 self._print_json(answers.to_dict() | ({"covered": covered.to_dict()} if covered else {}))
                 for choices in dict.fromkeys(filter(None, (one._choices for one in answers.values()))):
                     say(choices)
-        if answers._unfinished:
-            raise KeyboardInterrupt
-        return EXIT_CODES[answers.verdict] if answers._has_proofs else 0
 
     def _print(self, answers: result.Guarantees) -> None:
         single = next(iter(answers.values())) if len(answers) == 1 and not answers._unfinished else None
@@ -180,6 +191,13 @@ class Output:
 
     def _print_json(self, data: dict) -> None:
         print_json(data | {"warnings": list(dict.fromkeys([*data["warnings"], *self.heard, *notes_so_far()]))})
+
+
+def _if_new(path: str | None) -> str | None:
+    if path and Path(path).expanduser().is_file():
+        say(f"{path} stays as it was, since the results are incomplete.")
+        return None
+    return path
 
 
 def tell_expectation(unproved: result.Guarantee) -> None:
