@@ -9,7 +9,9 @@ Compiled code also leaves to a backlog the measures that have no kernel, such as
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import replace
 from types import ModuleType, SimpleNamespace
 from typing import Protocol, cast
@@ -31,6 +33,8 @@ LARGE_DATA = 2**17  # entries; smaller data lie in the processor's cache anyway
 
 Waiting = tuple[np.ndarray, np.ndarray]  # a model, and the place for its measures
 
+_may_be_rough = ContextVar("may_be_rough", default=False)
+
 
 class LinearModel(Protocol):
     """What ``glm.py`` and ``softmax.py`` of the families offer for many points at once."""
@@ -48,6 +52,8 @@ class LinearModel(Protocol):
     _fits_bits: bool
 
     def _values_at(self, points: np.ndarray) -> np.ndarray: ...
+
+    def _rough_gaps_at(self, points: np.ndarray) -> np.ndarray: ...
 
     def _mean_grads_at(self, points: np.ndarray) -> np.ndarray: ...
 
@@ -68,6 +74,25 @@ def linear_model(plan: Plan) -> LinearModel | None:
     return cast(LinearModel, plan.problem) if are_plain and not (plan.track or plan.running) else None
 
 
+@contextmanager
+def rough_errors(*, allowed: bool = True) -> Iterator[None]:
+    """Let the block's runs estimate their gaps from a part of large data.  No verdict or time may be read off them."""
+    token = _may_be_rough.set(allowed)
+    try:
+        yield
+    finally:
+        _may_be_rough.reset(token)
+
+
+def with_measured_share(plan: Plan) -> Plan:
+    """Return the plan with rough errors, if they are allowed.  Beside exact gradients they would save nothing."""
+    problem = linear_model(plan) if _may_be_rough.get() else None
+    if problem is None or list(plan.measures.values()) != [function_gap] or not problem._draws_rows:
+        return plan
+    sample = getattr(problem, "_sampled_losses", None)
+    return plan if sample is None else replace(plan, measured_share=len(sample.rows.y) / len(problem.y))
+
+
 def points_at_once(plan: Plan) -> int:
     """How many models one pass measures."""
     return max(1, min(POINTS_AT_ONCE, ENTRIES_AT_ONCE // plan.d))
@@ -78,6 +103,8 @@ def beats_kernels(plan: Plan, seeds: int) -> bool:
     problem = linear_model(plan)
     if problem is None or list(plan.measures.values()) == [distance]:
         return False
+    if plan.measured_share < 1:
+        return True
     points = min(seeds * len(plan.records), points_at_once(plan))
     return points >= POINTS_AT_ONCE // 4 and problem.A.size >= LARGE_DATA and not problem._as_bits
 
@@ -112,7 +139,9 @@ class Backlog:
     @np.errstate(all="ignore")
     def flush(self) -> None:
         values: Sequence[Sequence[float]]
-        if self.batched and len(self.models) >= FEWEST_POINTS:
+        if self.models and self.plan.measured_share < 1:
+            values = cast(LinearModel, self.plan.problem)._rough_gaps_at(np.array(self.models))[:, None].tolist()
+        elif self.batched and len(self.models) >= FEWEST_POINTS:
             points = np.array(self.models)
             values = np.transpose([self._at(points, function) for function in self.plan.measures.values()]).tolist()
         else:

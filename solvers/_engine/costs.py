@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 import operator
-from typing import NamedTuple, cast
+from typing import NamedTuple, Protocol, cast
 
 import numpy as np
 
@@ -23,7 +23,18 @@ PROX_GRADIENTS = 25  # that solve one proximal step
 LOOPS_OF_A_MODEL = 3  # a gradient of any other model takes as many calls as so many of a linear one
 TOKEN_WEIGHTS = 700  # a sample without features, such as a token, reads only a part of a large model
 FURTHER_OUTPUT = 0.25  # of the time of a sample's first score; the others find it in the cache
+# A PyTorch model is priced in the same units.  Its arithmetic runs in float32, and on whole batches.
+LOOPS_OF_A_PASS, LOOPS_OF_A_STACK = 90, 400  # the calls for one worker, and for all of them under vmap
+FORWARD, BACKWARD = 0.17, 0.34  # dense entries that cost as much as one weight on one sample
 _OF_BUSY_WORKERS = ("workers", "loops", "samples", "dense", "sparse", "packed")  # counts that idle workers lower
+
+
+class _Module(Protocol):
+    """What a PyTorch problem tells about its work."""
+
+    batches: int
+    _samples: int
+    _stacks: bool
 
 
 class Work(NamedTuple):
@@ -118,6 +129,10 @@ def _all_samples(problem: Oracle) -> int:
     return 0 if is_own(problem) else int(getattr(problem, "offsets", [0])[-1])
 
 
+def _as_module(problem: Oracle) -> _Module | None:
+    return cast(_Module, problem) if getattr(problem, "runs_on_arrays", False) else None
+
+
 def _width(problem: Oracle) -> int:
     """The weights that one sample reads, in a model that is not linear."""
     return problem.d if hasattr(problem, "A") else min(problem.d, TOKEN_WEIGHTS)
@@ -154,6 +169,10 @@ def _gradient_work(plan: Plan, seeds: int, layout: Layout | None, *, compiled: b
         work = _with_linear_samples(work, cast(LinearModel, problem), batch, seeds, layout, compiled=compiled)
     elif hasattr(problem, "_H"):
         work = work._replace(hessian=workers * plan.d**2)
+    elif module := _as_module(problem):
+        loops = LOOPS_OF_A_STACK * seeds if module._stacks else LOOPS_OF_A_PASS * workers
+        samples = workers * batch * module.batches or seeds * module._samples
+        work = work._replace(loops=loops, dense=(FORWARD + BACKWARD) * samples * plan.d)
     elif batch or _all_samples(problem) or is_own(problem) or hasattr(problem, "declared"):
         samples = workers * batch or seeds * _all_samples(problem)
         work = work._replace(loops=LOOPS_OF_A_MODEL * workers, samples=samples, dense=samples * _width(problem))
@@ -206,6 +225,8 @@ def record_work(plan: Plan, seeds: int, layout: Layout | None = None) -> Work:
     samples = _all_samples(problem)
     if hasattr(problem, "_values_at"):
         linear = cast(LinearModel, problem)
-        scores = models * linear._outputs
+        scores = models * linear._outputs * plan.measured_share
         return work._replace(measured=scores * samples, measured_entries=scores * linear.A.size)
+    if module := _as_module(problem):
+        return work._replace(loops=LOOPS_OF_A_PASS * models * plan.n, dense=FORWARD * models * module._samples * plan.d)
     return work._replace(measured=models * samples, dense=models * samples * _width(problem))

@@ -25,7 +25,8 @@ def cost_of(seconds):
     ("per_step", "expected"),
     [(1e-3, Size(1000, 8)), (1.9e-3, Size(1000, 5)), (3e-3, Size(1000, 3)), (4e-3, Size(720, 3)), (1.0, Size(110, 3))],
 )
-def test_seeds_are_dropped_before_steps(per_step, expected):
+def test_seeds_are_dropped_before_steps(per_step, expected, monkeypatch):
+    monkeypatch.setattr(run_budget, "BUDGET_SECONDS", 10.0)
     cost = cost_of(lambda steps, seeds: per_step * steps * seeds)
     assert within_budget(cost, most=Size(1000, 8), least=Size(100, 3), period=10) == expected
 
@@ -135,3 +136,15 @@ def test_a_guarantee_reads_the_data_once_for_all_its_keys(experiment, monkeypatc
     monkeypatch.setattr(setup_cache, "fingerprint_of", digests.append)
     vr.guarantee(experiment)
     assert len(digests) == 1
+
+
+@pytest.mark.slow
+def test_runs_without_a_bound_drop_seeds_but_no_steps(experiment, monkeypatch):
+    usual = choices.choose_settings(experiment, None, last_only=False, prove=False).experiment
+    monkeypatch.setattr(run_budget, "BUDGET_SECONDS", 0.0)
+    monkeypatch.setattr(run_budget, "NEARLY_CHEAPEST", 1.0)
+    small = choices.choose_settings(experiment, None, last_only=False, prove=False).experiment
+    assert (usual.seeds, small.seeds, small.steps) == (8, 3, usual.steps)
+    assert (
+        choices.choose_settings(experiment.replace(seeds=5), None, last_only=False, prove=False).experiment.seeds == 5
+    )

@@ -78,11 +78,13 @@ def test_a_given_start_is_tuned_if_the_minimiser_is_zero():
     assert tune(experiment("gd", problem, x0=[1, 1])).steps < 20
 
 
-def test_the_engine_counts_all_runs_of_a_search(monkeypatch):
+@pytest.mark.parametrize(("usual_jobs", "first_engine"), [(1, "numpy"), (9, "numba")])
+def test_the_engine_counts_all_runs_of_a_search(usual_jobs, first_engine, monkeypatch):
     monkeypatch.setattr(engine_choice, "SEARCH_SECONDS", 0.001)
+    monkeypatch.setattr(engine_choice, "USUAL_JOBS", usual_jobs)
     with engine_choice.one_search():
         engines = [vr.simulate("gd", "quadratic", {"gamma": 0.1}, steps=5).settings["engine"] for _ in range(9)]
-    assert (engines[0], engines[-1]) == ("numpy", "numba")
+    assert (engines[0], engines[-1]) == (first_engine, "numba")
 
 
 def test_the_search_does_not_climb_away_among_far_too_long_steps():

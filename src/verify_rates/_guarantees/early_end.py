@@ -20,6 +20,7 @@ from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.run_budget import RunCost, Size
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._support.progress import doing
+from verify_rates.solvers._engine.batched_measures import rough_errors
 from verify_rates.solvers._engine.curves import STAYS
 from verify_rates.solvers._engine.history import History, accurate_from
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
@@ -45,11 +46,12 @@ def early_length(
     share = min(STAYS * WORTH_ENDING / MARGIN, PILOT_SHARE * seconds / cost.seconds(full._replace(seeds=1)))
     rounds = math.ceil(share * full.steps / period)
     doing("making a short run")
-    pilot = run(
-        replace(experiment, seeds=1, steps=rounds * period, every=period * math.ceil(rounds / MAX_RECORDS)),
-        measures=list(dict.fromkeys(rate.statement["measure"] for rate in rates)),
-        until=target,
-    )
+    with rough_errors():
+        pilot = run(
+            replace(experiment, seeds=1, steps=rounds * period, every=period * math.ceil(rounds / MAX_RECORDS)),
+            measures=list(dict.fromkeys(rate.statement["measure"] for rate in rates)),
+            until=target,
+        )
     steps = max(least, MARGIN * max(_expected_arrival(pilot, rate, full.steps) for rate in rates))
     return period * math.ceil(steps / period) if steps <= most else None
 

@@ -1,8 +1,8 @@
 """The limits on runs that nobody has asked for.  They count work and read no clock, so that an answer repeats.
 
-``affordable_steps`` limits all of them by the samples that they read.  It is generous, since a test of a user's claim
-or of a suspected excess should not end early.  Runs under a bound of our own must also fit ``within_budget``, which
-takes the engine's estimate of their whole work, with their messages and their records.
+``affordable_steps`` limits checked runs by the samples that they read.  It is generous, since a test of a user's claim
+or of a suspected excess should not end early.  All others must also fit ``within_budget``, which takes the engine's
+estimate of their whole work, with their messages and their records.  That estimate also gives ``longest_tuned_run``.
 """
 
 from __future__ import annotations
@@ -19,16 +19,20 @@ from verify_rates._guarantees.bounded_errors import COARSE_RECORDS, is_mean, rec
 from verify_rates.problems.base import Family
 from verify_rates.solvers._engine.engine_choice import expected_seconds
 from verify_rates.solvers._engine.history import History
-from verify_rates.solvers._engine.preparation import MAX_RECORDS, Delays, make_plan
+from verify_rates.solvers._engine.preparation import MAX_RECORDS, RECORDS_OF_A_MODEL, Delays, make_plan
+from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.measures import function_gap
 from verify_rates.theory._lyapunov.rate_result import Rate
 
 MAX_WORK = 6e10  # entries of dense samples that the runs read
 SPARSE_ENTRY = 8  # the cost of a stored entry of sparse data, in that unit
 COMPILED_STEP, INTERPRETED_STEP = 5e4, 1e6  # the overhead of a step
-BUDGET_SECONDS = 10.0  # estimated, without compiling
+BUDGET_SECONDS = 4.0  # estimated, without compiling; a 2 GHz Xeon takes about ten
 SHORTER = 0.85  # the ratio of two lengths that are tried
 NEARLY_CHEAPEST = 1.25  # where no size fits, a smaller saving than this is not worth any steps or seeds
+TUNED_RUN_SECONDS = 3.0  # for the steps of one seed; a search makes about a dozen such runs before it gives up
+MOST_TUNED_STEPS = {True: 75_000, False: 3750}  # however cheap they are; with and without compiled code
+PRICED_STEPS = 10_000  # beside so many, the first and the last record cost nothing
 
 
 class Size(NamedTuple):
@@ -51,6 +55,12 @@ def affordable_steps(like: History, *, every_step: bool) -> int:
     if samples is not None and hasattr(samples, "nnz") and samples.shape[1] == problem.d:
         work = min(work, SPARSE_ENTRY * (rows * samples.nnz / all_rows + problem.n * problem.d))
     return int(MAX_WORK / (work + (COMPILED_STEP if _is_compiled(like) else INTERPRETED_STEP)))
+
+
+def longest_tuned_run(trial: History) -> int:
+    """Return the steps after which the tuner cuts a run of this experiment."""
+    per_step = RunCost(trial, (), "distance", every=PRICED_STEPS).seconds(Size(PRICED_STEPS, 1)) / PRICED_STEPS
+    return min(int(TUNED_RUN_SECONDS / per_step), MOST_TUNED_STEPS[_is_compiled(trial)])
 
 
 def _is_compiled(like: History) -> bool:
@@ -86,7 +96,8 @@ class RunCost:
     def seconds(self, size: Size) -> float:
         records: dict[str, int] = {}
         if self._shown:
-            records[self._shown] = size.steps // (self._every or math.ceil(size.steps / MAX_RECORDS))
+            most = RECORDS_OF_A_MODEL if shapes_of(self._plan.problem) else MAX_RECORDS
+            records[self._shown] = size.steps // (self._every or math.ceil(size.steps / most))
         for rate in self._rates:
             measure = rate.statement["measure"]
             records[measure] = max(records.get(measure, 0), _records_for(rate, size))

@@ -29,14 +29,15 @@ MAX_SEED_EFFECT = 2  # if luck changes a time by this factor, it can hide what m
 class NetworkSearch:
     """All networks are searched before any is read, since each may help the others."""
 
-    def __init__(self, entrant: Entrant, on_stage: Callable[[str], None] = doing) -> None:
+    def __init__(self, entrant: Entrant, on_stage: Callable[[str], None] = doing, *, predicts: bool = True) -> None:
         self.entrant = entrant
         self._on_stage = on_stage
 
         # A method that contains SGD gets SGD's predictions and runs for that choice.
         special_case = find_sgd_case(entrant)
-        self._sgd = NetworkSearch(entrant.sgd, on_stage=lambda _: None) if special_case else None
-        self.predictor: Predictor = Predictor(entrant, special_case, self._sgd.predictor if self._sgd else None)
+        self._sgd = NetworkSearch(entrant.sgd, on_stage=lambda _: None, predicts=predicts) if special_case else None
+        of_sgd = self._sgd.predictor if self._sgd else None
+        self.predictor: Predictor = Predictor(entrant, special_case, of_sgd, is_wanted=predicts)
 
         # All networks share one tuner and its runs, unless the method is asynchronous.
         on_links = {link: entrant.on_link(link) for link in entrant.plan.links}

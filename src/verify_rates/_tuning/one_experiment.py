@@ -19,6 +19,7 @@ from verify_rates._pricing.settings import Choice
 from verify_rates._pricing.workload import DEFAULT_COMPUTE, default_size
 from verify_rates._support.threads import one_thread
 from verify_rates._tuning.network_search import NetworkSearch
+from verify_rates._tuning.prediction import is_model_costly
 from verify_rates._tuning.question.entries import Entry, read_with_any_names
 from verify_rates._tuning.question.experiments import MIN_SEEDS
 from verify_rates._tuning.question.plan import Plan
@@ -71,7 +72,7 @@ def _tune(question: TuningQuestion) -> TunedRuns:
         choice, tuner = entrant.mildest, Tuner(entrant, is_final=True)
         tuned = tuner.measure_closely(choice, _measure_given_rate(entrant, question))
     else:
-        search = NetworkSearch(entrant, on_stage=lambda _: None)
+        search = NetworkSearch(entrant, on_stage=lambda _: None, predicts=not is_model_costly(entrant.task.problem))
         search.tune(shows_prediction=False)
         tuner = search.tuners[link]
         choice, tuned = search.best_on(search.spaces[link])

@@ -15,6 +15,8 @@ import math
 from collections.abc import Iterator, Sequence
 from functools import cached_property
 
+import numpy as np
+
 from verify_rates._pricing.settings import Choice, batches_of, hyper_parameters
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.question.task import Task
@@ -25,9 +27,11 @@ from verify_rates._tuning.runs.special_case import SpecialCase
 from verify_rates._tuning.runs.tuner import FEW_ROUNDS, NO_PREDICTION
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._worker_weights import has_weights
+from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._quadratic.prediction import Forecast, Prediction, QuadraticModel, quadratic_model
 from verify_rates.theory._quadratic.prediction.compression import is_roughly_modelled
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS
+from verify_rates.theory._quadratic.prediction.vicinity import DRAWS
 
 RUNNER_UP = 1.5  # runs also try the best choice of a subspace if it is predicted within this factor of the best
 MAX_MODELS = 2  # that a process remembers; a comparison has two tasks by default
@@ -35,6 +39,8 @@ MAX_MODELS = 2  # that a process remembers; a comparison has two tasks by defaul
 MAX_MISFIT = 20  # the factor between the norms of the first gradient on the problem and on its model
 MAX_UNLIKE = 2  # a worker's largest curvature over that of the mean function; it limits only long local steps
 LONG_STEP = 0.25  # the step size times that worker's curvature
+MOST_GRADIENTS = 4000  # of a model; a large one needs only so many products with its Hessians
+CHEAP_MODEL = 2e9  # entries that these gradients read, in about three seconds
 PLATEAU = "the start lies on a plateau that the quadratic model lacks"
 
 _models: dict[str, QuadraticModel] = {}
@@ -54,6 +60,14 @@ def _get_model(task: Task) -> QuadraticModel:
     return _models[task.fingerprint]
 
 
+def is_model_costly(problem: Oracle) -> bool:
+    """Whether the model reads far more samples than the runs that it saves.  It is made of exact gradients."""
+    if not getattr(problem, "_draws_rows", False):
+        return False
+    gradients = min(4 * problem.d + DRAWS / problem.n, MOST_GRADIENTS)
+    return gradients * np.size(getattr(problem, "A", ())) > CHEAP_MODEL
+
+
 def _log_distance(value: float, other: float) -> float:
     """Return the doublings between two values of a setting.  The value 0 lies one doubling from any other."""
     return abs(math.log2(value / other)) if value * other > 0 else float(value != other)
@@ -63,10 +77,19 @@ class Predictor:
     """Predicts the best step size and its steps, and remembers them for each choice that some network has asked for.
 
     The ``special_case`` has the settings at which the method is SGD, such as H = 1.  There ``sgd`` predicts for it.
+    Unless it ``is_wanted``, it predicts nothing.
     """
 
-    def __init__(self, entrant: Entrant, special_case: SpecialCase | None = None, sgd: Predictor | None = None) -> None:
+    def __init__(
+        self,
+        entrant: Entrant,
+        special_case: SpecialCase | None = None,
+        sgd: Predictor | None = None,
+        *,
+        is_wanted: bool = True,
+    ) -> None:
         self._entrant = entrant
+        self._is_wanted = is_wanted
         self._special_case = special_case
         self._sgd = sgd
         self.steps: dict[Choice, float] = {}
@@ -76,6 +99,8 @@ class Predictor:
     def why_none(self) -> str:
         """The reason if the method has no prediction on this problem; empty otherwise."""
         entrant = self._entrant
+        if not self._is_wanted:
+            return "No prediction was asked for"
         if entrant.task.is_training:
             return "A loss has no prediction, since the quadratic model describes only the end of a training"
         if entrant.entry.is_asynchronous:

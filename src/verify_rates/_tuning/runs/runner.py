@@ -45,6 +45,7 @@ from verify_rates._tuning.runs.seed_counts import FEWEST_RECORDS, affordable_see
 from verify_rates._work.process_pool import shared_out
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.result_cache import Kept
+from verify_rates.solvers._engine.batched_measures import rough_errors
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._engine.preparation import make_plan
@@ -420,7 +421,8 @@ class Runner:
     def _run_seeds(self, task: Task, run: Run, trials: Sequence[int]) -> Record:
         """Simulate the seeds with these numbers.  If a proximal step cannot be solved, the run counts as diverged."""
         try:
-            history = self._simulate_run(task, run, trials)
+            with rough_errors(allowed=run.seed == self.seed):  # fresh seeds, whose times are reported, have another
+                history = self._simulate_run(task, run, trials)
         except UsageError as refusal:
             if str(refusal) != NOT_SOLVED:
                 raise
