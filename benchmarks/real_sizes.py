@@ -1,0 +1,200 @@
+"""Whole jobs at the sizes of real benchmarks: python benchmarks/real_sizes.py [JOB ...] [--mushrooms FILE] [--docs]
+
+Each job is a sweep with its proofs, its tuning and its text, in a new process with nothing kept but compiled kernels.
+The first three also run as a plain NumPy script of their tuned runs.  The held-out jobs also run with version 1.8.0,
+which needs the repository's history.  All of them take about a quarter of an hour, and need Linux and 1.5 GB of disk.
+
+It fails if a job takes more memory than twice its data plus 1 GB, if a verdict differs from that of 1.8.0, or if a
+proved time has risen.
+"""
+
+import argparse
+import compileall
+import json
+import math
+import os
+import resource
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import NamedTuple
+
+from main_job import PARTS, ROOT, SOURCES
+from page import origin, write_section
+
+
+class Job(NamedTuple):
+    """``data`` is the file that it reads.  The ``aim`` is in CPU seconds on a 2 GHz Xeon; held-out jobs have none."""
+
+    title: str
+    data: str
+    aim: int | None = None
+
+
+RELEASE = "ae6d9c91"  # the commit of 1.8.0
+JOBS = {
+    "mushrooms": Job("mushrooms by label, exact gradients", "mushrooms.gz", 60),
+    "w8a": Job("w8a's shape", "w8a.libsvm", 60),
+    "a9a": Job("a9a, 100 workers", "a9a.gz", 60),
+    "covtype": Job("covtype's shape", "covtype.npz", 120),
+    "rcv1": Job("rcv1's shape", "rcv1.libsvm", 120),
+    "epsilon": Job("epsilon's shape, 40,000 rows", "epsilon.npz", 120),
+    "mnist": Job("PyTorch: linear, MNIST's shape", "mnist.npz", 60),
+    "digits": Job("PyTorch: a network on the digits", "", 60),
+    "ijcnn1": Job("ijcnn1's shape, 32 workers", "ijcnn1.npz"),
+    "real-sim": Job("real-sim's shape, delays", "real-sim.libsvm"),
+    "gisette": Job("gisette's shape by label, SCAFFOLD", "gisette.npz"),
+}
+BY_HAND = ("mushrooms", "w8a", "a9a")
+PATIENCE = 2  # times our seconds, after which the release is cut off
+SPARE_MEGABYTES = 1024
+
+HEADER = "| job | seconds | until the verdict | aim | beside it | MB | verdicts | tuned steps |\n" + "| --- " * 8 + "|"
+TEXT = """## Whole jobs at real sizes
+
+{origin}
+Times are CPU seconds of a whole sweep on one core, with its imports, data, proofs, tuning and text.
+Only compiled kernels are at hand. The aims are for a 2 GHz Xeon. A shape has synthetic data.
+The methods are `sgd`, `local_sgd(H=8)` and `dd_ef_sgd(tau=2, delta=0.1)`; on mushrooms, FedAvg, SCAFFOLD and Scaffnew.
+The NumPy scripts only repeat the tuned runs, and are told their values.
+The last three jobs have other methods, and are held out.
+
+{table}
+"""
+
+
+def make_data(name, folder):
+    data = JOBS[name].data
+    if data and not (folder / data).exists():
+        script = "dense_shapes.py" if data.endswith(".npz") else "shapes.py"
+        subprocess.run([sys.executable, PARTS / script, name], cwd=folder, check=True)
+
+
+def unpack_release(folder):
+    tree = folder / "release"
+    tree.mkdir(exist_ok=True)
+    archive = subprocess.check_output(["git", "archive", RELEASE, *SOURCES], cwd=ROOT)
+    subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
+    return tree
+
+
+def run(script, arguments, tree, folder, most_seconds=None):
+    """Return the facts that one process has printed.  It has no "seconds" if it was cut off."""
+    cache = folder / "caches" / ("today" if tree == ROOT else "release")
+    for topic in cache.glob("*"):
+        if topic.is_dir() and topic.name != "kernels":
+            shutil.rmtree(topic)
+    settings = {"PYTHONPATH": str(tree / "src"), "VERIFY_RATES_CACHE": str(cache), "VERIFY_RATES_PROGRESS": "0"}
+    # With one core no further process starts, whose time would be missed.
+    settings |= dict.fromkeys(["LOKY_MAX_CPU_COUNT", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"], "1")
+
+    def limit_time():
+        if most_seconds:
+            resource.setrlimit(resource.RLIMIT_CPU, (most_seconds, most_seconds))
+
+    command = [sys.executable, PARTS / script, *arguments]
+    done = subprocess.run(
+        command, cwd=folder, env=os.environ | settings, capture_output=True, text=True, preexec_fn=limit_time
+    )
+    (folder / f"{arguments[0]}.{Path(script).stem}.{cache.name}.txt").write_text(done.stdout + done.stderr)
+    if done.returncode and not (most_seconds and done.returncode == -signal.SIGKILL):
+        sys.exit(done.stderr)
+    lines = (json.loads(line) for line in done.stdout.splitlines() if line.startswith("{"))
+    return {name: value for facts in lines for name, value in facts.items()}
+
+
+def warm_up(tree, folder):
+    for source in SOURCES:
+        compileall.compile_dir(tree / source, quiet=1)
+    run("real_jobs.py", ["kernels"], tree, folder)
+
+
+def beside_script(name, today, folder):
+    arrived = {method: runs for method, runs in today["tuned"].items() if "hyper" in runs}
+    by_hand = run("tuned_by_hand.py", [name, JOBS[name].data, json.dumps(arrived)], ROOT, folder)
+    return f"NumPy: {by_hand['seconds']:.1f}"
+
+
+def beside_release(name, today, release, folder):
+    """Return the cell of its time, and what has become worse."""
+    most_seconds = math.ceil(PATIENCE * today["seconds"])
+    old = run("real_jobs.py", [name], release, folder, most_seconds)
+    faults = []
+    for method, (old_verdict, old_steps) in old.get("verdicts", {}).items():
+        verdict, steps = today["verdicts"][method]
+        if verdict != old_verdict or steps > old_steps:
+            faults.append(f"{method}: {old_verdict} with {old_steps} proved steps became {verdict} with {steps}")
+    if "seconds" in old:
+        return f"1.8.0: {old['seconds']:.0f}", faults
+    return f"1.8.0: over {most_seconds}{'' if 'verdicts' in old else ', without a verdict'}", faults
+
+
+def measure(name, release, folder):
+    """Return the job's line of the table, and what is wrong with it."""
+    job = JOBS[name]
+    make_data(name, folder)
+    today = run("real_jobs.py", [name], ROOT, folder)
+    beside, faults = "", []
+    if name in BY_HAND:
+        beside = beside_script(name, today, folder)
+    elif job.aim is None:
+        beside, faults = beside_release(name, today, release, folder)
+
+    data_megabytes = (folder / job.data).stat().st_size / 2**20 if job.data else 0
+    if today["megabytes"] > 2 * data_megabytes + SPARE_MEGABYTES:
+        faults.append(f"it takes {today['megabytes']} MB")
+    verdicts = ", ".join(dict.fromkeys(verdict for verdict, _ in today["verdicts"].values()))
+    needed = (runs["needed"] for runs in today["tuned"].values())
+    tuned = "; ".join(f"{steps:,}" if math.isfinite(steps) else "none" for steps in needed)
+    seconds = f"{today['seconds']:.0f} | {today['until_verdict']:.0f} | {job.aim or ''}"
+    return f"| {job.title} | {seconds} | {beside} | {today['megabytes']:,} | {verdicts} | {tuned} |", faults
+
+
+def measure_all(names, folder, mushrooms):
+    """Print the table line by line.  Return it, and all faults."""
+    shutil.copyfile(ROOT / "problems" / "_data" / "a9a.gz", folder / "a9a.gz")
+    if mushrooms:
+        shutil.copyfile(mushrooms, folder / "mushrooms.gz")
+    release = unpack_release(folder) if any(JOBS[name].aim is None for name in names) else None
+    for tree in filter(None, [ROOT, release]):
+        warm_up(tree, folder)
+
+    lines, faults = [HEADER], []
+    print(HEADER)
+    for name in names:
+        line, own_faults = measure(name, release, folder)
+        print(line, flush=True)
+        lines.append(line)
+        faults += [f"{name}: {fault}" for fault in own_faults]
+    return "\n".join(lines), faults
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("jobs", nargs="*", metavar="JOB", help=f"of {', '.join(JOBS)}; by default all")
+    parser.add_argument(
+        "--mushrooms", metavar="FILE", help="LIBSVM's data set, gzipped; without it, that job is left out"
+    )
+    parser.add_argument("--folder", type=Path, help="keep the data, the kernels and each job's text there")
+    parser.add_argument("--docs", action="store_true", help="write the manual's table")
+    given = parser.parse_args()
+    if unknown := set(given.jobs) - set(JOBS):
+        parser.error(f"there is no job {min(unknown)}; the jobs are {', '.join(JOBS)}.")
+    if "mushrooms" in given.jobs and not given.mushrooms:
+        parser.error("the job mushrooms needs --mushrooms FILE.")
+
+    names = given.jobs or [name for name in JOBS if name != "mushrooms" or given.mushrooms]
+    with tempfile.TemporaryDirectory() as scratch:
+        folder = (given.folder or Path(scratch)).resolve()
+        folder.mkdir(parents=True, exist_ok=True)
+        table, faults = measure_all(names, folder, given.mushrooms)
+    if given.docs:
+        write_section(TEXT.format(origin=origin(__file__), table=table))
+    sys.exit("\n".join(faults) or None)
+
+
+if __name__ == "__main__":
+    main()
