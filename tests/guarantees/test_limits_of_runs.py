@@ -43,7 +43,7 @@ def test_a_short_exact_expectation_has_an_unknown_cost():
 
 
 def test_every_output_says_that_a_run_diverges(sweep):
-    assert "lr=0.01 over 20 steps over 20 steps lr=3 diverges diverges" in words(sweep)
+    assert "lr=0.01 over 20 steps - lr=3 diverges -" in words(sweep)
     assert "Warning for lr=3: the run diverges." in words(sweep) and "diverges" in sweep._repr_html_()
     for of, x in (("latex", None), ("plot_errors", None), ("plot", "lr"), ("plot", "steps")):
         assert "= 3, the run diverges." in sweep.caption(x, of=of, setup=False)

@@ -123,7 +123,8 @@ def _blocks_of_runs(records: Sequence[Record], standings: Mapping[str, Mapping[s
         for record in records:
             standing = standings.get(unit, {}).get(record.setting.name, Standing())
             text = _write_runs(record, unit, 1000**thousands) if record.was_tuned == is_tuned else "no time"
-            cells[record.setting.name] = text + _mark(standing)
+            is_repeated = not (is_tuned or math.isfinite(record.cost.steps)) and unit != next(iter(standings))
+            cells[record.setting.name] = "-" if is_repeated else text + _mark(standing)
         yield _Block(BIT_UNITS[thousands] if unit == "bits" else unit, cells)
 
 
