@@ -346,7 +346,8 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
 
         If ``x`` names a quantity that was varied, such as "latency", the figure has the times to the target, and its
         runs are the tuned ones.  With "steps", "rounds", "bits" or "seconds", it has the errors of the untuned runs
-        under the bounds; ``plot_errors`` has the tuned ones.
+        under the bounds; ``plot_errors`` has the tuned ones.  For a loss or an accuracy with steps and no target, the
+        last values take the place of the times.
         ``caption=False`` leaves the caption out, and so does a given ``ax``.
         """
         return self._draw(lambda answers: views.figure(answers, path, x=x, style=style), path)
@@ -360,7 +361,7 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         xscale: str | None = None,
         **style: Unpack[views._Style],
     ) -> Figure:
-        """Draw the error of the tuned runs, with a panel for each task and a band over the seeds.
+        """Draw the error of the tuned runs, with a panel for each task and measure, and the seeds' quartiles.
 
         ``x`` is "steps", "rounds", "bits", "seconds" or "epochs", or a list of them.  By default it is seconds on a
         network, and otherwise rounds and bits.  A setting whose learning rate you have given is drawn at that rate.
@@ -370,7 +371,7 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         return self._draw(lambda answers: views._drawn_by("_ERRORS", answers, path, **options), path)
 
     def latex(self, *, labels: Sequence[str] | Mapping[str, str] | None = None) -> Latex:
-        """A bare table of the tuned and the proved costs, which fits one column and needs no package."""
+        """A bare table of the tuned and the proved costs, or of the last values.  It fits a column without packages."""
         return cast("Latex", views._derived("_guarantees", "_TABLES", self, labels))
 
     def caption(
@@ -395,7 +396,7 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         )
 
     def details(self) -> str:
-        """The answer with all its remarks: the task, what was chosen, the time per step, and the theorems."""
+        """The answer with all its remarks: the intervals, what was chosen, the time per step, and the theorems."""
         return str(views._derived("_guarantees", "_DETAILS", self))
 
     def to_csv(self, path: str | Path) -> Path:
