@@ -103,7 +103,8 @@ def require_error(measure: object, task: str) -> None:
     """UsageError for an accuracy, where the ``task`` would take it for an error."""
     if rises(measure):
         raise UsageError(
-            f"{task} cannot use an accuracy; give a learning rate, and let simulate or guarantee measure it."
+            f"{task} cannot use an accuracy; guarantee tunes methods for it, if you give an experiment a target or "
+            "steps, and call guarantee(experiment, over={'method': [...]})."
         )
 
 

@@ -102,10 +102,14 @@ def test_a_run_stops_once_it_stays_above_an_accuracy(experiment):
 
 @pytest.mark.slow
 def test_what_takes_only_errors_refuses_an_accuracy(experiment):
-    with pytest.raises(UsageError, match="compare cannot use an accuracy"):
+    with pytest.raises(UsageError, match="compare cannot use an accuracy; guarantee tunes"):
         vr.compare(experiment.replace(engine="auto"))
-    with pytest.raises(UsageError, match="cannot be tuned for an accuracy"):
-        vr.guarantee(experiment.replace(lr=None), prove=False)
+
+
+@pytest.mark.slow
+def test_an_accuracy_is_tuned_only_with_steps_or_a_target():
+    with pytest.raises(UsageError, match="to tune for an accuracy, give the steps"):
+        vr.guarantee(vr.Experiment("gd", TINY, measure=ACCURACY, engine="numpy"), prove=False)
 
 
 @pytest.mark.exhaustive

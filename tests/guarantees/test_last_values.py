@@ -97,9 +97,9 @@ def test_accuracies_without_steps_or_a_target_are_refused():
 def test_a_tuned_setting_has_the_last_value_of_its_tuned_runs():
     answers = vr.guarantee(EXACT, over={"method": ["gd", "heavy_ball"]}, prove=False)
     for row, answer in zip(answers.to_dict()["rows"], answers.values(), strict=True):
-        runs = vr.simulate(answer.tuned.replace(steps=10, measure="loss"))
+        runs = vr.simulate(answer.tuned)
         assert row["last_loss"] == runs.values["loss"][0, -1] != answer.history.values["loss"][0, -1]
-    assert all("and not the last value" in words(text) for text in (answers, answers.caption("method", setup=False)))
+    assert "The tuned values give the best last training loss" in answers.caption("method")
 
 
 def test_the_proved_costs_stand_beside_the_last_values():

@@ -7,21 +7,38 @@ from __future__ import annotations
 
 import math
 from dataclasses import replace
+from typing import cast
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import setup_of
-from verify_rates._experiment.times import ERRORS, target_of
+from verify_rates._experiment.times import ERRORS, first_error, target_of
 from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._tuning.tuned_runs import Budget
 from verify_rates.solvers._losses import LOSSES, rises
 
 
 def asks_for_last_value(asked: Experiment) -> bool:
     """Papers report a loss or an accuracy after a fixed budget, so that is what steps without a target ask for."""
+    has_given_steps = asked.steps is not None and "steps" not in asked._chosen
+    return has_given_steps and not asked._has_target and bool(_name_of_loss(asked))
+
+
+def find_budget(asked: Experiment) -> Budget | None:
+    """Return what the last value is about, if it is asked for."""
+    return Budget(cast(int, asked.steps), _name_of_loss(asked)) if asks_for_last_value(asked) else None
+
+
+def _name_of_loss(asked: Experiment) -> str:
+    """Name the user's first measure, if it is one of our losses or the accuracy."""
     first = asked.measure[0] if isinstance(asked.measure, tuple) and asked.measure else asked.measure
-    is_given = asked.steps is not None and not asked._chosen & {"steps", "measure"}
-    return (
-        is_given and not asked._has_target and (first in LOSSES if isinstance(first, str) else first in LOSSES.values())
-    )
+    names = (name for name, function in LOSSES.items() if first in (name, function))
+    return "" if "measure" in asked._chosen else next(names, "")
+
+
+def _has_target_loss(asked: Experiment, answer: Guarantee) -> bool:
+    """The usual target, a tenth of the first loss, is seldom reached.  A share of a negative loss is no target."""
+    loss = _name_of_loss(asked)
+    return bool(loss) and asked._has_target and first_error(answer._as_asked, loss) > 0
 
 
 def choose_compared_errors(answers: Guarantees) -> dict[str, str]:
@@ -39,6 +56,8 @@ def choose_compared_errors(answers: Guarantees) -> dict[str, str]:
             errors[name] = given
         elif given == "loss" and math.isfinite(constants.f_star[0]):  # the two differ by a constant
             errors[name] = "function_gap"
+        elif asked._times_accuracy or _has_target_loss(asked, answers[name]):
+            errors[name] = _name_of_loss(asked)
         elif is_agreed and (given is None or shown._timed_measure in ERRORS):  # the tuner knows no other errors
             errors[name] = shown._timed_measure
         else:
@@ -53,7 +72,7 @@ def of_accuracy(answer: Guarantee) -> Guarantee | None:
     if answer._lacks_asked_records or not rises(next(iter(answer._as_asked.values), "")):
         return None
     runs = replace(answer._as_asked, setup=replace(setup_of(answer._as_asked), experiment=answer.experiment))
-    kept: dict = {"_finding": answer._finding, "_memory": answer._memory}
+    kept: dict = {"_finding": answer._finding, "_memory": answer._memory, "_tuning": answer._tuning}
     return Guarantee(
         runs, "the bounds are about the training objective", _may_run_covered=False, _has_proofs=False, **kept
     )

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 import numpy as np
 
 from verify_rates._experiment import caveats
-from verify_rates._experiment.runs import is_random
+from verify_rates._experiment.runs import is_random, run
 from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.compared_errors import of_accuracy
@@ -18,8 +18,10 @@ from verify_rates._guarantees.verdict import Verdict
 from verify_rates._pricing.messages import Messages, Sparsifier
 from verify_rates._support import views
 from verify_rates._support.screen import in_columns, paragraphs
+from verify_rates._tuning.pending import PendingTuning
 from verify_rates.solvers._engine.history import History, Setup
-from verify_rates.solvers._losses import rises
+from verify_rates.solvers._engine.run_cache import keeping_runs
+from verify_rates.solvers._losses import ACCURACY, rises
 from verify_rates.solvers.methods._remarks import Remark
 
 HINT = "; the problem's option"  # opens the part of a fact that is advice
@@ -61,10 +63,11 @@ def opening(answer: Guarantee) -> list[str]:
         lines.append(f"{leading.goal()}: {leading.in_words}.")
     if answer._leading is not answer:
         lines.append(on_last_iterate(own, leading))
-    lines += [*_on_tuning(leading), *on_claim(answer), *on_prediction(own)]
+    lines += [*_on_tuning(answer), *on_claim(answer), *on_prediction(own)]
     if own.clock:
         lines += [own.clock.describe_step(), *own.clock.describe_network(max(own.longest, leading.longest))]
     on_measure = [] if of_accuracy(answer) else find_other_measure(answer, own.measure)
+    on_measure += find_in_tuned_data(answer._tuning) if answer._tuning else []
     lines += [f"{caveat.text}." for caveat in (*find_in_task(answer), *on_measure)]
     return [*lines, describe_task([answer.history]), *filter(None, [answer._choices])]
 
@@ -108,24 +111,49 @@ def _on_accuracy(answer: Guarantee) -> Iterator[str]:
     timing, history = Timing(runs), runs.history
     if not math.isnan(timing.share):
         yield f"{timing.goal()}: {timing.time('simulated')} simulated."
-    last = 100 * history.values[timing.measure][:, -1]
-    if np.isfinite(last).all():  # otherwise the summary says that the runs have diverged
-        seeds = f" (mean of {len(last)} seeds, from {last.min():.1f} to {last.max():.1f} %)" * bool(np.ptp(last))
-        yield f"After {history.steps[-1]:,} steps, the {name_error(timing.measure)} is {last.mean():.1f} %{seeds}."
+    if np.isfinite(history.values[timing.measure][:, -1]).all():  # otherwise the summary says that they have diverged
+        yield f"After {history.steps[-1]:,} steps, {_describe_last_value(history, timing.measure)}."
+
+
+def _describe_last_value(history: History, measure: str) -> str:
+    last = history.values[measure][:, -1]
+    if not np.isfinite(last).all():
+        return "some runs have diverged"
+    scale, digits, unit = (100, ".1f", " %") if rises(measure) else (1, ".4g", "")
+    mean, low, high = (format(scale * value, digits) for value in (last.mean(), last.min(), last.max()))
+    seeds = f" (mean of {len(last)} seeds, from {low} to {high}{unit})" if np.ptp(last) else ""
+    return f"the {name_error(measure)} is {mean}{unit}{seeds}"
+
+
+def name_tuned_loss(measure: str) -> str:
+    """Say which data it is about."""
+    return "training loss" if measure == "loss" else name_error(measure)
+
+
+def find_in_tuned_data(tuning: PendingTuning) -> list[caveats.Caveat]:
+    is_held_out = tuning.question.tuned_measure in (ACCURACY, "held_out_loss")
+    return [caveats.TUNED_ON_HELD_OUT] if is_held_out and tuning.runs.hyper and not tuning.has_given_rate else []
 
 
 def on_last_iterate(own: Timing, mean: Timing) -> str:
     return f"{'The last iterate' if own.measure == mean.measure else own.goal()}: {own.in_words}."
 
 
-def _on_tuning(timing: Timing) -> Iterator[str]:
-    if (tuned := timing.tuned) and tuned.shortfall:
-        yield f"There is no tuned time: {tuned.shortfall}."
-    elif tuned and (tuning := timing.answer._tuning):
-        values = " and ".join(f"{name} = {value:.3g}" for name, value in tuned.hyper.items())
-        error = name_error(tuning.question.measure)
-        origin = "given" if tuning.has_given_rate else "tuned"
-        yield f"At the {origin} {values}, the {error} of the last iterate needs {timing.tuned_time}."
+def _on_tuning(answer: Guarantee) -> Iterator[str]:
+    if (tuning := answer._tuning) is None:
+        return
+    tuned, budget = tuning.runs, tuning.question.budget
+    values = " and ".join(f"{name} = {value:.3g}" for name, value in tuned.hyper.items())
+    at_values = f"At the {'given' if tuning.has_given_rate else 'tuned'} {values}"
+    timing = Timing(of_accuracy(answer) or answer._leading)
+    if tuned.shortfall:
+        yield f"{'Nothing is tuned' if budget else 'There is no tuned time'}: {tuned.shortfall}."
+    elif budget:
+        with keeping_runs():
+            runs = run(tuning.best_experiment(answer.experiment))
+        yield f"{at_values}, {_describe_last_value(runs, budget.measure)} after {budget.steps:,} steps."
+    elif timing.tuned:
+        yield f"{at_values}, the {name_error(tuning.question.measure)} of the last iterate needs {timing.tuned_time}."
         yield f"That time ends once the error {STAYS}."
         yield from (f"{doubt}." for doubt in tuned.doubts)
 

@@ -18,3 +18,23 @@ def climbed(
             while ends[0] <= place + move <= ends[1] and is_better(place + move, place):
                 place += move
     return place
+
+
+def surveyed(
+    is_better: Callable[[float, float], bool], place: float, stride: float, reach: int, ends: tuple[float, float]
+) -> float:
+    """Return the best place on a grid, which grows until it has ``reach`` worse places on each side of the best.
+
+    Unlike a climb, this crosses flat stretches.
+
+    >>> surveyed(lambda a, b: (a == 6) > (b == 6), 0, stride=2, reach=3, ends=(-8, 8))
+    6
+    """
+    best = place
+    for move in (stride, -stride):
+        other = place + move
+        while ends[0] <= other <= ends[1] and abs(other - best) <= reach * stride:
+            if is_better(other, best):
+                best = other
+            other += move
+    return best

@@ -1,7 +1,8 @@
 """Tune the learning rate and the declared values of one experiment, by the search that ``compare`` makes for it.
 
 Its local steps, delay, compressor and batch stay as they are.  All that is tuned then leaves the price of a step alone,
-so the fewest steps are the fewest seconds on every network.
+so the fewest steps are the fewest seconds on every network.  With a budget, the values give the best last loss or
+accuracy instead.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from dataclasses import asdict, replace
 from typing import cast
 
 from verify_rates._experiment.parts import as_run
-from verify_rates._experiment.record import FULL_PASS, in_numbers, is_schedule
+from verify_rates._experiment.record import FULL_PASS, Experiment, in_numbers, is_schedule
 from verify_rates._experiment.runs import TRIAL_RATE, missing_values
 from verify_rates._experiment.times import steps_per_round
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, make_axes
@@ -25,12 +26,17 @@ from verify_rates._tuning.question.experiments import MIN_SEEDS
 from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.problems import read_tasks
 from verify_rates._tuning.question.reserved_names import find_clashes, rename
+from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.runs.budget import tune_within_budget
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.probes import has_momentum
 from verify_rates._tuning.runs.remarks import explain_shortfall, warn_of_brief_runs
+from verify_rates._tuning.runs.runner import SEARCH_SEEDS
+from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.seed_counts import MOST_SEEDS
 from verify_rates._tuning.runs.step_size_search import (
     HORIZON_GROWTH,
+    PATIENCE,
     Ending,
     Tuned,
     guess_start,
@@ -38,10 +44,11 @@ from verify_rates._tuning.runs.step_size_search import (
     measure_step_size,
 )
 from verify_rates._tuning.runs.tuner import Tuner
-from verify_rates._tuning.tuned_runs import TunedRuns, TuningQuestion
+from verify_rates._tuning.tuned_runs import Budget, TunedRuns, TuningQuestion
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.setup_cache import store_of_setup
 from verify_rates.solvers._engine.engine_choice import one_search
+from verify_rates.solvers._losses import LOSSES, as_error, rises
 from verify_rates.solvers.compressors._two_way import TwoWay
 
 
@@ -50,11 +57,11 @@ def tune_experiment(question: TuningQuestion) -> TunedRuns:
     """Return the tuned runs.  If the tuner cannot take the experiment, they say why."""
     asked = question.asked
     key = [repr(asked.hyper), repr(asked.seeds), asked.seed, str(asked.engine), asked.target, question.measure]
-    key += [question.max_steps, repr(asked._method.tuned), repr(asked._method.usual)]
+    key += [question.max_steps, repr(asked._method.tuned), repr(asked._method.usual), repr(question.budget)]
 
     def tune() -> dict:
         with one_search() as search:
-            runs = _tune(question)
+            runs = _tune_last_value(question, question.budget) if question.budget else _tune(question)
         engine = {"engine": "numba"} if search.has_compiled and runs.run else {}
         own_names = {free: own for own, free in find_clashes(question.setup.method).items()}
         return asdict(replace(runs, hyper=rename(runs.hyper, own_names), run={**runs.run, **engine}))
@@ -65,8 +72,37 @@ def tune_experiment(question: TuningQuestion) -> TunedRuns:
         return TunedRuns(shortfall=str(why).rstrip("."))
 
 
+def _tune_last_value(question: TuningQuestion, budget: Budget) -> TunedRuns:
+    """Return the best values, with seeds that have had no part in the search."""
+    entrant = _make_entrant(question, budget.measure)
+    if "gamma" in question.asked.hyper:
+        choice, gamma = entrant.mildest, cast(float, question.setup.hyper["gamma"])
+    else:
+        choice, gamma = tune_within_budget(entrant, budget.steps)
+    fresh = Schedules(entrant.runner, entrant.task, entrant.complete(choice)).plan_run(gamma, budget.steps, fresh=True)
+    runs = TunedRuns(
+        hyper={"gamma": gamma, **entrant.open_values_at(choice)},
+        run={"seeds": fresh.seeds, "seed": fresh.seed, **({"engine": "numpy"} if entrant.runner.uncompiled else {})},
+        has_momentum=has_momentum(entrant, choice),
+    )
+    if rises(question.measure):  # it has no default target
+        return runs
+    timed = _time_within_budget(_make_entrant(question, question.measure), choice, gamma, budget.steps)
+    if timed.ending is not Ending.REACHED:
+        return replace(runs, least_steps=budget.steps)
+    return replace(runs, steps=timed.convergence.steps, interval=timed.convergence.interval)
+
+
+def _time_within_budget(entrant: Entrant, choice: Choice, gamma: float, steps: int) -> Tuned:
+    """The rows of a sweep have a cost to the usual target, also where the last value leads."""
+    runner, task = entrant.runner, entrant.task
+    return measure_step_size(runner, task, entrant.complete(choice), runner.eps(task), gamma, steps / PATIENCE)
+
+
 def _tune(question: TuningQuestion) -> TunedRuns:
-    entrant = _make_entrant(question)
+    entrant = _make_entrant(question, question.measure)
+    if entrant.task.is_training and entrant.runner.first_error(entrant.task) <= entrant.runner.eps(entrant.task):
+        raise UsageError("the start already meets the target.")
     (link,) = entrant.plan.links
     if "gamma" in question.asked.hyper:
         choice, tuner = entrant.mildest, Tuner(entrant, is_final=True)
@@ -114,12 +150,18 @@ def _measure_given_rate(entrant: Entrant, question: TuningQuestion) -> Tuned:
         expected *= HORIZON_GROWTH
 
 
-def _make_entrant(question: TuningQuestion) -> Entrant:
-    asked = question.asked
+def _make_task(asked: Experiment, measure: str) -> Task:
     x0 = () if asked.x0 is None else tuple(map(float, asked.x0))
-    (task,) = read_tasks(asked._problem, None, None, asked.target, claimed=[], measure=question.measure, x0=x0)
-    if asked.accumulate == FULL_PASS:
-        task = replace(task, full_pass=asked._batches)
+    error = None if measure in LOSSES else measure
+    (task,) = read_tasks(asked._problem, None, None, asked.target, claimed=[], measure=error, x0=x0)
+    if measure in LOSSES:  # convexity says nothing about the floor of a held-out loss
+        loss = as_error(measure, task.target) if rises(measure) else None
+        task = replace(task, error=measure, loss=loss, convex=False)
+    return replace(task, full_pass=asked._batches) if asked.accumulate == FULL_PASS else task
+
+
+def _make_entrant(question: TuningQuestion, measure: str) -> Entrant:
+    asked, task = question.asked, _make_task(question.asked, measure)
     options = {name: as_run(getattr(asked, name)) for name in ("engine", "topology", "sampled", "delays")}
     options["dtype"] = getattr(asked.dtype, "__name__", asked.dtype)
     seeds = asked.seeds if isinstance(asked.seeds, int | None) else len(asked.seeds)
@@ -129,6 +171,7 @@ def _make_entrant(question: TuningQuestion) -> Entrant:
         runs={name: value for name, value in options.items() if value is not None},
         seeds=seeds if seeds and seeds >= MIN_SEEDS else Plan.seeds,
         most_seeds=MOST_SEEDS if seeds is None else 0,
+        training_seeds=SEARCH_SEEDS,  # at a constant learning rate, a loss stays noisy
         seed=asked.seed,
         batches=(asked._batches,),
         most_rounds=math.ceil(question.max_steps / steps_per_round(question.setup)),

@@ -62,6 +62,8 @@ class Tunings:
 
     def _describe_time(self, name: str) -> str:
         runs, question = self.finished[name], self.questions[name]
+        if question.budget:
+            return f"{self._title(name)} is {f'not tuned, since {runs.shortfall}' if runs.shortfall else 'tuned'}"
         if not math.isfinite(runs.steps):
             return f"{self._title(name)} has no tuned time, since {runs.shortfall}"
         needed = f"{runs.steps:,.0f} {'step' if runs.steps == 1 else 'steps'}"
@@ -102,12 +104,14 @@ class PendingTuning(NamedTuple):
 
     def experiment_like(self, other: Experiment) -> Experiment | None:
         """Return the experiment that repeats the tuned runs on the other's network; None if they have not arrived."""
-        return self.best_experiment(other) if math.isfinite(self.runs.steps) else None
+        has_answer = bool(self.runs.hyper) if self.question.budget else math.isfinite(self.runs.steps)
+        return self.best_experiment(other) if has_answer else None
 
     def best_experiment(self, other: Experiment) -> Experiment:
         """Return the same, also for runs that have only come nearest to the target."""
         asked, runs = self.question.asked, self.runs
-        changes: dict = {"measure": self.question.measure, "arrival": "first", "until": None, **runs.run}
+        timed = {} if self.question.budget else {"measure": self.question.measure, "arrival": "first"}
+        changes: dict = {**timed, "until": None, **runs.run}
         tuned = replace(asked, hyper={**runs.hyper, **asked.hyper}, network=other.network, **changes)
         setup = self.question.setup
         if (method := setup.as_it_ran().method) is not setup.method:  # a global that the step reads has changed

@@ -14,6 +14,13 @@ from verify_rates._pricing.run_seconds import RunClock
 from verify_rates.solvers._engine.history import Setup
 
 
+class Budget(NamedTuple):
+    """The values are to give the best value of this measure after so many steps."""
+
+    steps: int
+    measure: str
+
+
 @dataclass(frozen=True)
 class TuningQuestion:
     """What is to be tuned.  No proof and no checked run has a part in it, beyond the choice of the measure.
@@ -22,13 +29,21 @@ class TuningQuestion:
     ----------
     asked : the experiment with the user's values alone.  These never change.
     setup : of its first step, which remembers the step function.
+    measure : the one that is timed.
     max_steps : a run that needs more is cut.
+    budget : without one, the values are to give the fewest steps to the target.
     """
 
     asked: Experiment
     setup: Setup
     measure: str
     max_steps: int
+    budget: Budget | None = None
+
+    @property
+    def tuned_measure(self) -> str:
+        """The one that chooses the values."""
+        return self.budget.measure if self.budget else self.measure
 
 
 @dataclass(frozen=True)
@@ -42,7 +57,7 @@ class TunedRuns:
         of their lowest error.
     run : the other values of an experiment that repeats the runs.
     least_steps : runs that were cut have not arrived within so many.
-    shortfall : why there is no time.
+    shortfall : why there is no time, or with a budget why there are no values.
     doubts : the warnings for which no winner may be named.
     """
 

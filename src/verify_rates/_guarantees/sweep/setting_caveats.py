@@ -11,11 +11,12 @@ from verify_rates._experiment.caveats import WARNING, Caveat, Kind
 from verify_rates._experiment.plain_runs import describe_divergence
 from verify_rates._experiment.problem_changes import PREFIX, idle_options
 from verify_rates._experiment.runs import setup_of, usual_number
-from verify_rates._experiment.times import describe_target, is_of_mean_model, name_error
+from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.proofs.reasons import MissingBound
 from verify_rates._guarantees.report import (
     find_in_task,
+    find_in_tuned_data,
     find_other_measure,
     list_notes,
     on_prediction,
@@ -60,7 +61,7 @@ def find_caveats(
         *_find_in_runs(timing.answer, tuned),
         *_find_idle_options(setting),
         *find_in_task(answer, typed_delta(setting)),
-        *(_find_other_goal(timing, tuned) if leads_with_last else find_other_measure(answer, timed)),
+        *(() if leads_with_last else find_other_measure(answer, timed)),
         *_find_in_measure(answer, timed),
         *(_find_in_bound(answer, timing, tuned) if answer._has_proofs else ()),
         *_find_in_values(answer, setting, tuned),
@@ -72,7 +73,11 @@ def find_caveats(
 def _find_in_tuning(timing: Timing) -> Iterator[Caveat]:
     if (tuning := timing.answer._tuning) is None:
         return
-    if tuning.runs.shortfall:
+    yield from find_in_tuned_data(tuning)
+    if tuning.runs.shortfall and tuning.question.budget:
+        if not tuning.has_given_rate:
+            yield Caveat(Kind.NO_TUNED_TIME, f"nothing is tuned, since {tuning.runs.shortfall}", is_warning=True)
+    elif tuning.runs.shortfall:
         # At a given learning rate, the checked runs have the same values.
         divergence = describe_divergence(timing.answer.history) if tuning.has_given_rate else ""
         reason = f"at the given learning rate, {divergence}" if divergence else tuning.runs.shortfall
@@ -97,12 +102,6 @@ def _find_idle_options(setting: Setting) -> Iterator[Caveat]:
         if PREFIX + name in setting.labels:
             fact = f"the problem's option {name} is varied without effect"
             yield Caveat(Kind.IDLE_OPTION, fact, f"; it needs {condition}", is_warning=True)
-
-
-def _find_other_goal(timing: Timing, tuned: Tuned | None) -> Iterator[Caveat]:
-    if tuned and tuned.chosen:
-        fact = f"tuning minimises the steps to {describe_target(tuned.measure, timing.share)}, and not the last value"
-        yield Caveat(Kind.OTHER_MEASURE, fact, is_warning=True)
 
 
 def _find_in_measure(answer: Guarantee, timed: str) -> Iterator[Caveat]:

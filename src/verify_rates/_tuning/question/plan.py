@@ -31,6 +31,7 @@ class Plan:
     network : what the seconds of a step depend on beside the link, such as the compute time and the model's size.
     runs : arguments of the runs: the engine, the gossip graph, and the number of workers that a step draws.
     seeds, most_seeds : the fresh runs that confirm a search, and the most that measure a reported time.
+    training_seeds : those of a search on a loss, which varies little at the end of a decaying schedule.
     predict_only : only the times of the problem's quadratic model are wanted, and neither runs nor bounds.
     worst_case : bounds are wanted.
     rates : on every network, ``rate`` is to prove a bound for just the chosen numbers, which may beat the theorem.
@@ -55,6 +56,7 @@ class Plan:
     runs: Mapping[str, object] = field(default_factory=dict)
     seeds: int = 8
     most_seeds: int = 0
+    training_seeds: int = 1
     seed: int = 0
     predict_only: bool = False
     worst_case: bool = True

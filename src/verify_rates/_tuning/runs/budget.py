@@ -1,19 +1,22 @@
-"""Set the target of a race to a loss: the loss that the first method reaches within a budget of steps.
+"""Tune for the least loss after a budget of steps.
 
+A sweep reports that loss, and a comparison takes it as the target of its race.
 Nobody knows the least loss of a model, so the target cannot be a fraction of the first error.  With a budget of 256,
 for example, all methods are timed to the loss that the first one has after 256 steps.
 """
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 
-from verify_rates._pricing.settings import without_batches
+from verify_rates._pricing.settings import Choice, without_batches
 from verify_rates._tuning.question.plan import LINEAR
 from verify_rates._tuning.question.task import TargetRun
 from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.joint_search import JointSearch
 from verify_rates._tuning.runs.schedule_tuner import Schedules
-from verify_rates._tuning.runs.step_size_search import guess_start
+from verify_rates._tuning.runs.step_size_search import STALLED, guess_start, survey_step_sizes
 from verify_rates.errors import UsageError
 
 
@@ -25,8 +28,7 @@ def loss_within_budget(entrant: Entrant) -> tuple[float, TargetRun]:
     settings = without_batches(nearest_to_sgd)
     runs = Schedules(runner, entrant.task, settings)
     steps = runs.round_up(entrant.plan.budget)
-    coarse_gamma = runs.tune_gamma(guess_start(runner, entrant.task, settings).gamma, steps)
-    gamma = runs.tune_gamma(coarse_gamma, steps, stride=0.5)  # by factors of sqrt(2), after those of 2
+    gamma = _climb(runs, guess_start(runner, entrant.task, settings).gamma, steps)
     # The search may have had luck, so fresh seeds also try a shorter step size.
     loss, gamma = min((runs.mean_final_error(peak, steps, fresh=True), peak) for peak in (gamma, gamma / 2**0.5))
     if not loss < runner.first_error(entrant.task):
@@ -35,3 +37,29 @@ def loss_within_budget(entrant: Entrant) -> tuple[float, TargetRun]:
             "put another method first, raise the budget, or name the loss."
         )
     return loss, TargetRun(gamma, steps)
+
+
+def tune_within_budget(entrant: Entrant, steps: int) -> tuple[Choice, float]:
+    """Return the open values and the constant step size with the least loss after exactly so many steps."""
+    choice = entrant.mildest | entrant.first_values_at(entrant.mildest)
+    runs = Schedules(entrant.runner, entrant.task, entrant.complete(choice))
+    guess = 2.0 ** round(math.log2(guess_start(entrant.runner, entrant.task, runs.settings).gamma))
+
+    def error_at(log_factor: float) -> float:
+        return runs.mean_final_error(guess * 2**log_factor, steps)
+
+    log_factor = survey_step_sizes(
+        is_better=lambda candidate, other: error_at(candidate) < error_at(other),
+        has_learnt=lambda candidate: error_at(candidate) < STALLED * entrant.runner.first_error(entrant.task),
+    )
+    gamma = _climb(runs, guess * 2**log_factor, steps)
+    if math.isinf(runs.mean_final_error(gamma, steps)):
+        raise UsageError(f"the runs diverge at every learning rate down to {gamma:.1g}.")
+    if not entrant.entry.open_values:
+        return choice, gamma
+    return JointSearch(entrant, choice, steps, max_work=math.inf).lower_last_error(gamma, steps)
+
+
+def _climb(runs: Schedules, gamma: float, steps: int) -> float:
+    """Tune the step size by factors of 2, and then of sqrt(2)."""
+    return runs.tune_gamma(runs.tune_gamma(gamma, steps), steps, stride=0.5)

@@ -119,6 +119,7 @@ class Entrant:
             schedule=plan.schedule,
             overshoot=plan.overshoot,
             cores=plan.cores,
+            training_seeds=plan.training_seeds,
             workers=self.costs.workers if isinstance(self.costs, AsynchronousCosts) else None,
         )
 

@@ -30,11 +30,13 @@ from verify_rates._tuning.runs.step_size_search import (
     HORIZON_GROWTH,
     MAX_HALVINGS,
     PATIENCE,
+    STALLED,
     UNMOVED,
     Ending,
     Start,
     Tuned,
     search_step_size,
+    survey_step_sizes,
 )
 from verify_rates.solvers._engine.batched_measures import LARGE_DATA
 
@@ -69,7 +71,7 @@ class Found(NamedTuple):
 class JointSearch:
     """One search.  ``choice`` has the settings, and the values at which it begins."""
 
-    def __init__(self, entrant: Entrant, choice: Choice, max_steps: float) -> None:
+    def __init__(self, entrant: Entrant, choice: Choice, max_steps: float, max_work: float = MAX_WORK) -> None:
         self._entrant = entrant
         self._choice = choice
         self._max_steps = max_steps
@@ -82,19 +84,20 @@ class JointSearch:
         self._lowest = np.array([-math.inf, *(one.ends[0] for one in coordinates)])
         self._highest = np.array([math.inf, *(one.ends[1] for one in coordinates)])
 
-        self._work_left = min(LONGEST_RUNS * max_steps, MAX_WORK)
+        self._work_left = min(LONGEST_RUNS * max_steps, max_work)
         self._horizon = math.inf
         self._scores: dict[Point, float] = {}
         self._arrivals: dict[Point, Convergence] = {}
+        self._scores_last_error = False  # in place of the steps to the target
         self._has_met_instability = False
         self._has_gained = False  # by the last descent
 
     def search(self, start: Start) -> Found:
         """Return the fastest values, or else those that come nearest to the target."""
-        point = self._point_of(start.gamma, self._choice)
         if self._entrant.plan.schedule != CONSTANT:
-            return self._search_with_schedule(point, start.steps)
+            return self._search_with_schedule(start)
 
+        point = self._point_of(start.gamma, self._choice)
         horizon = min(start.steps, self._max_steps)
         self._runner = replace(self._runner, search_seeds=self._count_seeds(horizon))
         while True:
@@ -119,6 +122,11 @@ class JointSearch:
         choice, gamma = self._read(point)
         return Found(choice, Tuned(gamma, self._arrivals[tuple(point)], self._horizon, Ending.REACHED))
 
+    def lower_last_error(self, gamma: float, steps: int) -> tuple[Choice, float]:
+        """Return the values and the learning rate with the least error after so many steps."""
+        self._horizon, self._scores_last_error = steps, True
+        return self._read(self._descend(self._scan(self._point_of(gamma, self._choice)), direction=1))
+
     def _count_seeds(self, horizon: float) -> int:
         """Return the seeds of a trial.  It gets no more than those that the user has asked to measure the result."""
         entrant = self._entrant
@@ -137,12 +145,12 @@ class JointSearch:
             choice, search_step_size(entrant.runner, entrant.task, settings, self._eps, longer, self._max_steps)
         )
 
-    def _search_with_schedule(self, point: np.ndarray, steps: float) -> Found:
+    def _search_with_schedule(self, start: Start) -> Found:
         """Lower the last error of a schedule of this length, and then find the shortest one at these values."""
         entrant = self._entrant
-        self._horizon = steps
-        choice, gamma = self._read(self._descend(self._scan(point), direction=1))
-        start, settings = Start(gamma, steps, is_close=True), entrant.complete(choice)
+        runs = schedule_tuner.Schedules(entrant.runner, entrant.task, entrant.complete(self._choice))
+        choice, gamma = self.lower_last_error(start.gamma, runs.round_up(start.steps))
+        start, settings = Start(gamma, start.steps, is_close=True), entrant.complete(choice)
         tuned = schedule_tuner.search_step_size(
             entrant.runner, entrant.task, settings, self._eps, start, self._max_steps
         )
@@ -172,7 +180,11 @@ class JointSearch:
         def is_better(move: float, other: float) -> bool:
             return self._score(point + move * along) < self._score(point + other * along)
 
-        move = climbed(is_better, 0, [1], (-MAX_HALVINGS, MAX_HALVINGS))
+        def has_learnt(move: float) -> bool:
+            return self._score(point + move * along) < self._score_of_miss(STALLED)
+
+        move = survey_step_sizes(is_better, has_learnt) if self._entrant.task.is_accuracy else 0
+        move = climbed(is_better, move, [1], (-MAX_HALVINGS, MAX_HALVINGS))
         return self._clipped(point + move * along)
 
     def _scan(self, point: np.ndarray) -> np.ndarray:
@@ -258,11 +270,11 @@ class JointSearch:
         """Return the number that is minimised; inf if the runs diverge, or if no work is left."""
         key = tuple(self._clipped(point))
         if key not in self._scores:
-            trial = self._try_constant if self._entrant.plan.schedule == CONSTANT else self._try_schedule
+            trial = self._try_to_end if self._scores_last_error else self._try_to_target
             self._scores[key] = trial(key) if self._work_left > 0 else math.inf
         return self._scores[key]
 
-    def _try_constant(self, point: Point) -> float:
+    def _try_to_target(self, point: Point) -> float:
         """Score a run by its steps to the target."""
         choice, gamma = self._read(point)
         horizon = self._horizon
@@ -278,12 +290,12 @@ class JointSearch:
         # Where unstable runs arrive first, they would draw the whole descent towards them.
         return math.inf if leads and self._has_met_instability and self._diverges_later(point) else run.crossing
 
-    def _try_schedule(self, point: Point) -> float:
+    def _try_to_end(self, point: Point) -> float:
         """Score a run by its last error."""
         choice, gamma = self._read(point)
         runs = schedule_tuner.Schedules(self._entrant.runner, self._entrant.task, self._entrant.complete(choice))
         self._work_left -= self._horizon
-        return runs.mean_final_error(gamma, runs.round_up(self._horizon))
+        return runs.mean_final_error(gamma, int(self._horizon))
 
     def _score_of_miss(self, relative_error: float) -> float:
         """A run that misses the target is worse than those that arrive within the horizon."""

@@ -51,6 +51,7 @@ from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._engine.preparation import make_plan
 from verify_rates.solvers._engine.proximal import NOT_SOLVED
 from verify_rates.solvers._engine.run import simulate
+from verify_rates.solvers._losses import as_error
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.compressors import get_compressor
@@ -185,7 +186,7 @@ class Runner:
     cores : those that the seeds of one run may use.
     uncompiled : why its runs have fallen back to NumPy.
     workers : of an asynchronous method at some settings.  Their time line gives a run its arrivals and its tau.
-    search_seeds, search_records : of a run during tuning.
+    search_seeds, search_records : of a run during tuning.  On a loss it has the ``training_seeds``.
     """
 
     method: Method
@@ -204,6 +205,7 @@ class Runner:
     workers: Callable[[Settings], AsynchronousWorkers] | None = None
     search_seeds: int = SEARCH_SEEDS
     search_records: int = SEARCH_RECORDS
+    training_seeds: int = 1
 
     def eps(self, task: Task) -> float:
         """Return the error that the runs must reach on this task."""
@@ -224,7 +226,7 @@ class Runner:
         Nobody knows the least value of a loss.  So its offset z is chosen to make the wanted loss the usual fraction of
         the first error: ``loss - z = target * (first loss - z)``.
         """
-        if task.loss is None:
+        if task.loss is None or task.is_accuracy:
             return 0.0
         return (task.loss - task.target * self.first_error(task)) / (1 - task.target)
 
@@ -234,6 +236,8 @@ class Runner:
         The task's target is about the squared gradient.  For another norm it is converted, so that the gradient must
         shrink equally: 1 % of the squared gradient is 10 % of the l1 norm.
         """
+        if task.is_accuracy:
+            return self.eps(task) / self.first_error(task)
         norm = size_of(self.measure)  # None unless it is such a norm
         if not norm:
             return task.target
@@ -251,7 +255,7 @@ class Runner:
             options = {"x0": task.start, "measures": [self.measure], "engine": "numpy"}
             history = simulate(_BuiltIn("gd"), task.problem, {"gamma": PROBE_STEP}, steps=1, **options)  # type: ignore[arg-type]
             (values,) = history.values.values()
-            return [values[0, 0]]
+            return [as_error(self.measure, values[0, 0])]
 
         return self.cache.get(self.cache_key("first", task), measure_at_start)[0]
 
@@ -429,7 +433,7 @@ class Runner:
             diverged = np.tile([self.first_error(task), np.nan], (len(trials), 1))
             return Record(np.array([0, run.steps]), diverged, drifts=False)
         (values,) = history.values.values()
-        return Record(history.steps, values, bool(history.drifts))
+        return Record(history.steps, as_error(self.measure, values), bool(history.drifts))
 
     def natural_step_size(self, task: Task, settings: Settings) -> float:
         """Return the step size at which the method first moves as far as gradient descent does at 1/L.
@@ -542,8 +546,8 @@ class Runner:
         """Return the number of seeds for a run of this length.  Beyond ``LONG_RUN``, it falls like 1/steps."""
         if not self.is_random(task, settings):
             return 1
-        if task.is_training and not fresh:  # the loss of a model varies little
-            return 1
+        if task.is_training and not fresh:
+            return self.training_seeds
         usual, fewest = (self.seeds, MIN_FRESH_SEEDS) if fresh else (self.search_seeds, 1)
         return min(usual, max(fewest, int(usual * LONG_RUN / steps)))
 
@@ -579,7 +583,8 @@ class Runner:
         )
         if self.take == "average_iterate":
             return _measure_averaged_iterate(call_simulate, run.steps, run.every)
-        return call_simulate(steps=run.steps, every=run.every, until=run.until)
+        until = None if run.until is None else as_error(self.measure, run.until)  # an accuracy again
+        return call_simulate(steps=run.steps, every=run.every, until=until)
 
     def _simulate_with_fallback(self, problem: Oracle, hyper: Mapping[str, object], **options: object) -> History:
         """Call ``simulate``.  Once Numba has failed to compile the method, all its runs use NumPy."""

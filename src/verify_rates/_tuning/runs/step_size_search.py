@@ -15,22 +15,25 @@ run's ``Convergence`` has its steps to the accuracy eps, and its final error as 
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from enum import StrEnum
 from typing import NamedTuple
 
 from verify_rates._pricing.settings import DELTA, Settings
-from verify_rates._support.line_search import climbed
+from verify_rates._support.line_search import climbed, surveyed
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.divergence import has_stopped_falling
 from verify_rates._tuning.runs.runner import LONG_RUN, MAX_STEPS, Convergence, Runner
 
 FIRST_HORIZON_IN_LAGS = 100  # a lag is the steps until a gradient has reached every worker
+ACCURACY_HORIZON_IN_LAGS = 10  # the same for an accuracy, which rises long before the error is small
 MAX_FIRST_HORIZON = 3200  # steps, unless a gradient is under way for longer
 HORIZON_GROWTH = 4  # factor between two horizons
 NEARLY_ALL = 0.6  # a horizon with this fraction of the allowed steps gets them all, which saves one climb
 BETTER = 0.97  # a step size is better if it has less than this fraction of the steps, or of the error
 MAX_HALVINGS = 24  # of the step size, in either direction
 PLATEAU_HALVINGS = (2, 4, 6, 8)  # halvings of the step size, which are tried before runs are given up
+SURVEY_STRIDE, SURVEY_REACH = 2, 3  # in log2(gamma); and the strides that a survey looks beyond the best step size
 PLATEAU = 1.5  # a shorter step with this many times the error is too short, so no shorter one is tried
 STALLED = 0.8  # longer runs have not helped if they keep this fraction of the error
 SETTLED = 10  # times the steps of exact gradient descent; after them, slowness no longer explains an error
@@ -77,8 +80,23 @@ def guess_start(runner: Runner, task: Task, settings: Settings) -> Start:
     lag = runner.lag(settings)
     # The natural step size moves as far as gradient descent does at 1/L.  A delay of tau rounds divides it by 1 + tau.
     gamma = runner.natural_step_size(task, settings) * runner.steps_per_round(settings) / lag
-    steps = min(FIRST_HORIZON_IN_LAGS * lag, max(MAX_FIRST_HORIZON, 2 * lag))
+    lags = ACCURACY_HORIZON_IN_LAGS if task.is_accuracy else FIRST_HORIZON_IN_LAGS
+    steps = min(lags * lag, max(MAX_FIRST_HORIZON, 2 * lag))
     return Start(gamma, steps, is_close=False)
+
+
+def survey_step_sizes(
+    is_better: Callable[[float, float], bool], has_learnt: Callable[[float], bool], log_factor: float = 0.0
+) -> float:
+    """Return the best of widely spaced step sizes, as log2 of a factor.
+
+    An accuracy does not change with the length of the weights.  So it is alike at all step sizes that are far too
+    short, and at all that are far too long, and a climb would stay there.  If no near one ``has_learnt`` much, the
+    survey covers the whole range.
+    """
+    ends = (-MAX_HALVINGS, MAX_HALVINGS)
+    best = surveyed(is_better, log_factor, SURVEY_STRIDE, SURVEY_REACH, ends)
+    return best if has_learnt(best) else surveyed(is_better, best, SURVEY_STRIDE, MAX_HALVINGS, ends)
 
 
 def search_step_size(
@@ -286,6 +304,8 @@ class _StepSizeClimb:
         ends = (-MAX_HALVINGS, MAX_HALVINGS)
         is_worth_refining = True
         if not is_close:
+            if self.task.is_accuracy:
+                log_factor = survey_step_sizes(self.is_better, self._has_learnt, log_factor)
             log_factor = climbed(self.is_better, log_factor, [1], ends)
             is_worth_refining = self.horizon <= LONG_RUN or self._run(log_factor).steps < math.inf
         if is_worth_refining:  # long runs that fail are not
@@ -301,6 +321,10 @@ class _StepSizeClimb:
         if min(run.steps, known.steps) < math.inf:
             return run.crossing < BETTER * known.crossing  # the steps before they are rounded up to whole rounds
         return run.relative_error < BETTER * known.relative_error
+
+    def _has_learnt(self, log_factor: float) -> bool:
+        run = self._run(log_factor)
+        return run.steps < math.inf or run.relative_error < STALLED
 
     def _run(self, log_factor: float) -> Convergence:
         """Return the run at this step size.  It is given up once it is slower than the best one so far."""
