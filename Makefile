@@ -26,7 +26,7 @@ install: $(VENV)/.installed
 
 demo: $(VENV)/.installed
 	@mkdir -p build
-	$(BIN)/verify-rates simulate delayed_sgd --over 'tau=0|4' --over 'latency=10ms:1s:5' --problem 'logistic(data=a9a, lam=0.001, batch=4)' --workers 4 --bandwidth 10Gbit/s --compute 100ms --guarantee --x latency --plot build/bound.png
+	$(BIN)/verify-rates guarantee delayed_sgd --over 'tau=0|4' --over 'latency=10ms:1s:5' --problem 'logistic(data=a9a, lam=0.001, batch=4)' --workers 4 --bandwidth 10Gbit/s --compute 100ms --x latency --no-caption --plot build/bound.png
 	@echo "Wrote build/bound.png. docs/guides/bounds.md explains it."
 
 verify: $(VENV)/.installed

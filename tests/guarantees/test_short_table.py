@@ -105,7 +105,8 @@ def test_a_wide_table_is_folded_without_losing_a_cell(make_sweep):
 def test_among_tied_runs_the_details_name_the_best_bound(make_sweep):
     answers = make_sweep(TIMED, TWO, [10, (10, 9, math.inf)], [900, 30])
     details = " ".join(lines_of(answers.details()))
-    assert "only up to ties. The best bound is that of b" in details and "10 steps (9 steps to 10 steps)" in details
+    assert "a leader of the runs has the best bound, or ties for it. The best bound is that of b" in details
+    assert "10 steps (9 steps to 10 steps)" in details
 
 
 def test_of_the_remarks_on_a_bound_only_the_reason_is_in_the_short_answer(make_sweep):

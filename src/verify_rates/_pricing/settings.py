@@ -1,4 +1,4 @@
-"""What is tuned beside the step size.  Each setting is declared here, and the searches know none by its name.
+"""What is tuned beside the step size.  Each setting is declared here; searches single out the batches by name.
 
 A ``Setting`` is one such quantity with its possible values: the local steps, the delay, the compression ratio delta,
 the batches of a gradient, or a parameter whose values the user has listed.  A ``Choice`` gives each a value.  The

@@ -1,1 +1,1 @@
-"""What theory says: the prediction, the worst case, and the verdict on a bound."""
+"""What theory says: the worst case, and the verdict on a bound."""

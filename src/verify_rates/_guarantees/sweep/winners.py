@@ -206,7 +206,8 @@ def compare_with_proofs(records: Sequence[Record]) -> Iterator[str]:
         yield f"{subject} are too close to give an order{where}, since their learning rates lie on a coarse grid."
     elif not all(is_same.values()):
         best = _name_with_places(best_bounds, places)
-        yield f"{subject} agree on the first place only up to ties. The best bound is that of {best}."
+        yield f"{subject} partly agree: a leader of the runs has the best bound, or ties for it."
+        yield f"The best bound is that of {best}."
     elif is_same:
         yield f"{subject} agree on the first place."
     elif races:
