@@ -4,8 +4,8 @@ Each job is a sweep with its proofs, its tuning and its text, in a new process w
 The first three also run as a plain NumPy script of their tuned runs.  The held-out jobs also run with version 1.8.0,
 which needs the repository's history.  All of them take about a quarter of an hour, and need Linux and 1.5 GB of disk.
 
-It fails if a job takes more memory than twice its data plus 1 GB, if a verdict differs from that of 1.8.0, or if a
-proved time has risen.
+It fails if a job takes twice its aim, or more memory than twice its data plus 1 GB, if a verdict differs from that of
+1.8.0, or if a proved time has risen.
 """
 
 import argparse
@@ -49,7 +49,7 @@ JOBS = {
     "gisette": Job("gisette's shape by label, SCAFFOLD", "gisette.npz"),
 }
 BY_HAND = ("mushrooms", "w8a", "a9a")
-PATIENCE = 2  # times our seconds, after which the release is cut off
+PATIENCE = 2  # a job is cut off after so many times its aim, and the release after so many times our seconds
 SPARE_MEGABYTES = 1024
 
 HEADER = "| job | seconds | until the verdict | aim | beside it | MB | verdicts | tuned steps |\n" + "| --- " * 8 + "|"
@@ -115,7 +115,8 @@ def warm_up(tree, folder):
 def beside_script(name, today, folder):
     arrived = {method: runs for method, runs in today["tuned"].items() if "hyper" in runs}
     by_hand = run("tuned_by_hand.py", [name, JOBS[name].data, json.dumps(arrived)], ROOT, folder)
-    return f"NumPy: {by_hand['seconds']:.1f}"
+    missed = "" if all(by_hand["arrivals"].values()) else ", and it misses the target"
+    return f"NumPy: {by_hand['seconds']:.0f}{missed}"
 
 
 def beside_release(name, today, release, folder):
@@ -132,11 +133,21 @@ def beside_release(name, today, release, folder):
     return f"1.8.0: over {most_seconds}{'' if 'verdicts' in old else ', without a verdict'}", faults
 
 
+def name_verdicts(facts):
+    return ", ".join(dict.fromkeys(verdict for verdict, _ in facts.get("verdicts", {}).values()))
+
+
 def measure(name, release, folder):
     """Return the job's line of the table, and what is wrong with it."""
     job = JOBS[name]
     make_data(name, folder)
-    today = run("real_jobs.py", [name], ROOT, folder)
+    most_seconds = job.aim and PATIENCE * job.aim
+    today = run("real_jobs.py", [name], ROOT, folder, most_seconds)
+    if "seconds" not in today:
+        until_verdict = f"{today['until_verdict']:.0f}" if today else ""
+        cells = f"over {most_seconds} | {until_verdict} | {job.aim} | | | {name_verdicts(today)} | cut off"
+        return f"| {job.title} | {cells} |", ["it was cut off"]
+
     beside, faults = "", []
     if name in BY_HAND:
         beside = beside_script(name, today, folder)
@@ -146,11 +157,10 @@ def measure(name, release, folder):
     data_megabytes = (folder / job.data).stat().st_size / 2**20 if job.data else 0
     if today["megabytes"] > 2 * data_megabytes + SPARE_MEGABYTES:
         faults.append(f"it takes {today['megabytes']} MB")
-    verdicts = ", ".join(dict.fromkeys(verdict for verdict, _ in today["verdicts"].values()))
     needed = (runs["needed"] for runs in today["tuned"].values())
     tuned = "; ".join(f"{steps:,}" if math.isfinite(steps) else "none" for steps in needed)
     seconds = f"{today['seconds']:.0f} | {today['until_verdict']:.0f} | {job.aim or ''}"
-    return f"| {job.title} | {seconds} | {beside} | {today['megabytes']:,} | {verdicts} | {tuned} |", faults
+    return f"| {job.title} | {seconds} | {beside} | {today['megabytes']:,} | {name_verdicts(today)} | {tuned} |", faults
 
 
 def measure_all(names, folder, mushrooms):

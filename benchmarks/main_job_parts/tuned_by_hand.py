@@ -20,9 +20,11 @@ TASKS = {"mushrooms": (10, None, 1e-3, 1e-4), "w8a": (8, 16, 1e-4, 0.1), "a9a": 
 DELTA = 0.1
 
 n, batch, lam, target = TASKS[sys.argv[1]]
-generator = np.random.default_rng(0)
+generator = np.random.default_rng([0, 2])  # it first deals the same shards as the package
 rows, labels = load_svmlight_file(sys.argv[2])
-order = generator.permutation(len(labels)) if batch else np.argsort(labels, kind="stable")
+order = generator.permutation(len(labels))
+if batch is None:
+    order = order[np.argsort(labels[order], kind="stable")]
 A = sparse.csr_array(sparse.diags(np.where(labels > labels.min(), 1.0, -1.0)) @ rows)[order]  # signed rows
 dense, d = A.toarray(), A.shape[1]
 sizes = np.array([len(shard) for shard in np.array_split(order, n)])
