@@ -35,7 +35,7 @@ def errors_at_equal_cost(drawn):
     return [np.interp(budget, costs, errors) for costs, errors in drawn]
 
 
-@pytest.mark.parametrize("name", ["ef21", "marina", "choco", "proxskip"])
+@pytest.mark.parametrize("name", ["ef21", "marina", "choco", "proxskip", "scaffold", "dgc"])
 def test_a_script_has_at_most_twelve_lines(name):
     assert len([line for line in (SCRIPTS / f"{name}.py").read_text("utf-8").splitlines() if line]) <= 12
 
@@ -90,3 +90,55 @@ def test_asynchronous_sgd_wins_with_geometric_delays_and_diverges_with_uniform_o
     with_same_mean_delay = experiment.replace(method=method, lr=values["lr"], tau=78, steps=1000)
     (errors,) = vr.simulate(with_same_mean_delay).values["function_gap"]
     assert errors[-1] > 100 * errors[0]
+
+
+def rows_of(experiment, over):
+    return vr.guarantee(experiment, over=over, prove=False, jobs=1).to_frame().itertuples()
+
+
+@pytest.mark.exhaustive
+def test_scaffold_needs_fewer_rounds_than_fedavg_on_data_sorted_by_label():
+    experiment, over = read("scaffold")
+    del over["method"]["SGD"]
+    fedavg, scaffold = rows_of(
+        experiment.replace(samples=300, workers=10, sampled=2, steps=10, target="70%", seeds=3),
+        over | {"shards": ["label"]},
+    )
+    assert scaffold.tuned_rounds < fedavg.tuned_rounds
+
+
+def test_dgc_ends_between_dense_sgd_and_gradient_dropping():
+    experiment, over = read("dgc")
+    dense, dropping, dgc = rows_of(experiment, over | {"workers": [4]})
+    assert dropping.last_held_out_accuracy < dgc.last_held_out_accuracy < dense.last_held_out_accuracy
+
+
+# Three further experiments with a test accuracy, which have no script.
+SMALL = "softmax(data=digits10, samples=400, held_out=0.25, batch=10)"
+FEDERATED = vr.Experiment("local_sgd(H=3)", SMALL, workers=10, seeds=3, measure="held_out_accuracy", engine="numpy")
+
+
+@pytest.mark.exhaustive
+def test_fedavg_needs_more_rounds_with_few_clients_that_have_few_labels():
+    over = {"sampled": [3, 10], "shards": ["iid", "label"]}
+    rounds = {
+        (row.sampled, "label" in row.shards): row.tuned_rounds
+        for row in rows_of(FEDERATED.replace(target="65%", steps=3), over)
+    }
+    *others, slowest = sorted(rounds, key=rounds.get)
+    assert slowest == (3, True) and all(rounds[one] < rounds[slowest] < np.inf for one in others)
+
+
+@pytest.mark.exhaustive
+def test_fedavg_and_fedavgm_end_lower_on_more_heterogeneous_data():
+    experiment = FEDERATED.replace(shards="dirichlet", sampled=2, steps=15)
+    over = {"method": ["local_sgd(H=3)", "slowmo(H=3, alpha=1, beta=0.9)"], "problem.alpha": [0.1, 10]}
+    last = np.reshape([row.last_held_out_accuracy for row in rows_of(experiment, over)], (2, 2))
+    assert (last[:, 0] < last[:, 1]).all()
+
+
+@pytest.mark.exhaustive
+def test_gtopk_ends_at_a_higher_loss_than_dense_sgd():
+    experiment = FEDERATED.replace(method="sgd", workers=4, steps=30, measure=["loss", "held_out_accuracy"])
+    dense, gtopk = rows_of(experiment, {"method": ["sgd", "gtopk(compressor=topk:1%)"]})
+    assert dense.last_loss < gtopk.last_loss and gtopk.last_held_out_accuracy > 0.5
