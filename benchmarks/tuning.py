@@ -106,7 +106,7 @@ def leaves_target(task, method, own, gamma, needed):
     if convex and not task.stochastic:
         return later.max() > 2
     first, second = (half.mean() for half in np.array_split(later, 2))
-    return second > 1.25 if convex else min(first, second) > 2
+    return second > 1 if convex else min(first, second) > (1 if task.stochastic else 2)
 
 
 @cache

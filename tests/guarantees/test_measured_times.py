@@ -10,9 +10,10 @@ import verify_rates as vr
 from verify_rates._experiment.runs import first_step, setup_of
 from verify_rates._tuning.one_experiment import tune_experiment
 from verify_rates._tuning.question.task import Task
-from verify_rates._tuning.runs import curves
+from verify_rates._tuning.runs import curves, schedule_tuner
 from verify_rates._tuning.runs.coordinates import Coordinate
 from verify_rates._tuning.runs.runner import Convergence, Record, Run, Runner
+from verify_rates._tuning.runs.step_size_search import Ending, Tuned
 from verify_rates._tuning.tuned_runs import TuningQuestion
 from verify_rates.problems import get_problem
 from verify_rates.solvers._tunable import COMMON
@@ -79,6 +80,15 @@ def test_a_quiet_time_is_not_measured_again():
     assert tune(NOISY.replace(problem="quadratic(n=1, d=2, mu=0.5, sigma2=1e-6)")).run["seeds"] == 8
 
 
+def test_a_schedule_whose_search_was_lucky_comes_down_until_it_arrives(monkeypatch):
+    def measure(runner, task, settings, eps, gamma, expected):
+        steps = 20 / gamma if gamma < 0.3 else math.inf
+        return Tuned(gamma, Convergence(steps, 0.1, False, [], None), 0, Ending.REACHED if gamma < 0.3 else Ending.CUT)
+
+    monkeypatch.setattr(schedule_tuner, "measure_step_size", measure)
+    assert schedule_tuner.measure_at_or_below(None, None, {}, 1.0, gamma=1.0, expected=30).gamma == 0.25
+
+
 # --- leaving the target ---
 
 
@@ -102,7 +112,7 @@ def diverges_later(monkeypatch, levels, needed=20):
     ("levels", "leaves"),
     [
         ([0.8], False),
-        ([1.9], True),
+        ([1.1], True),
         ([0.6, 3, 3, 3], True),  # one lucky seed does not save it
         ([5, *15 * [0.6]], False),  # and one unlucky seed does not reject it
     ],

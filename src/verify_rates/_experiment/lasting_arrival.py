@@ -31,6 +31,7 @@ NEAR = 2  # times the target; noise may carry such a mean below it
 SMOOTH_RECORDS = 5  # fewer may fall one after the other by chance
 NOISY_SPACING = 1 / 32  # the most between the records around such an arrival, as a share of its steps
 SAME_RUNS = 1e-3  # relative; another engine may round a repeated run differently
+SETTLED_ABOVE = 1.25  # times the target; a mean that later averages more has left it, and not by chance
 BRIEF = 1.1  # a stay of less than this multiple of its first step may be one chance dip
 
 
@@ -121,13 +122,13 @@ def _noisy_arrival(steps: np.ndarray, means: np.ndarray, error: float) -> int:
     """
     averages = _averages_of_stays(steps, means)
     is_whole = curve.STAYS * steps <= steps[-1]  # the runs show the whole stay that begins here
-    (left,) = np.nonzero(is_whole & ~(averages <= curve.SETTLED_ABOVE * error))
+    (left,) = np.nonzero(is_whole & ~(averages <= SETTLED_ABOVE * error))
     is_candidate = (means <= error) & (averages <= error) & (np.arange(len(steps)) > left.max(initial=-1))
 
     # If the runs end too soon to show the stay, a mean that has long hovered around the target must be clearly below.
     first_touch = steps[np.argmax(means <= error)]
     is_falling = steps <= BRIEF * first_touch
-    is_clearly_below = (BRIEF * steps <= steps[-1]) & (curve.SETTLED_ABOVE * averages <= error)
+    is_clearly_below = (BRIEF * steps <= steps[-1]) & (SETTLED_ABOVE * averages <= error)
     (records,) = np.nonzero(is_candidate & (is_whole | is_falling | is_clearly_below))
     return int(records.min(initial=len(steps)))
 

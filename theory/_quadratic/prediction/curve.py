@@ -27,7 +27,6 @@ with later():
 
 RECORDS = 8  # times between a number of rounds and its double
 STAYS = 1.5  # an accuracy is reached at time t if the error's mean from t to STAYS t is below it too
-SETTLED_ABOVE = 1.25  # times the accuracy; a noisy mean that later averages more has left it, and not by chance
 DIVERGED = 1e12  # multiple of the first error
 SETTLED = 1e-4  # an error that moves by this share while the time doubles is at its floor
 _TINY = 1e-300

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from verify_rates.theory._quadratic.prediction.curve import SETTLED_ABOVE, STAYS, arrival
+from verify_rates.theory._quadratic.prediction.curve import STAYS, arrival
 
 FAR_ABOVE = 10  # times a reference error; noise does not keep an error so far above its mean
 VISIBLE_FACTOR = 2  # the least factor that counts as a rise or a fall
@@ -39,11 +39,11 @@ def leaves_target(
 
     Beyond the stable step sizes, a logistic loss does not blow up: its error cycles, or returns in short bursts, which
     a median misses.  So without noise a single error decides.  With noise, the mean over the second half of the later
-    steps does.  Without convexity, the gradient may rise for a while as a run leaves a plateau, so both halves must
-    lie visibly above.
+    steps does.  It gets no tolerance, since lucky seeds also pass a learning rate whose floor is just above the target.
+    Without convexity, the gradient may rise for a while as a run leaves a plateau, so both halves must lie above.
 
     >>> steps = np.arange(60)
-    >>> once, late = np.r_[9, np.zeros(40), 9, np.zeros(18)], np.r_[9, np.zeros(40), np.full(19, 9)]
+    >>> once, late = np.r_[9, np.zeros(40), 9, np.zeros(18)], np.r_[9, np.zeros(40), np.full(19, 2)]
     >>> [leaves_target(steps, errors, 1, 1, is_noisy=True, is_convex=True) for errors in (once, late)]
     [False, True]
     >>> leaves_target(steps, once, 1, 1, is_noisy=False, is_convex=True)
@@ -59,7 +59,9 @@ def leaves_target(
     if steps[-1] < LONG_ENOUGH * needed:
         return False
     first, second = (half.mean() for half in np.array_split(later, 2))
-    return bool(second > SETTLED_ABOVE * eps if is_convex else min(first, second) > VISIBLE_FACTOR * eps)
+    if not is_noisy:
+        return bool(min(first, second) > VISIBLE_FACTOR * eps)
+    return bool(second > eps and (is_convex or first > eps))
 
 
 def seeds_leave_doubt(errors: np.ndarray, eps: float) -> bool:

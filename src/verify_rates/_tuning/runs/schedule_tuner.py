@@ -33,6 +33,7 @@ LENGTH_RATIO = 1.5  # ratio of the two lengths that fresh seeds measure
 HOPELESS = 20_000  # steps after which an error that has stopped falling is given up
 # An estimate may lie outside the two lengths by this multiple of their logarithmic distance.
 MAX_EXTRAPOLATION = 1
+MOST_HALF_OCTAVES = 8  # by which a lucky step size is shortened
 TINY = 1e-300  # stands for an error of 0 under a logarithm
 
 
@@ -171,12 +172,18 @@ def confirm_step_size(runner: Runner, task: Task, settings: Settings, eps: float
 def measure_at_or_below(
     runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
 ) -> Tuned:
-    """Run fresh seeds at this step size, and at a shorter one if the ``expected`` steps turn out to be luck."""
+    """Run fresh seeds at this step size, and at shorter ones if the ``expected`` steps turn out to be luck."""
     first = measure_step_size(runner, task, settings, eps, gamma, expected)
     if first.convergence.steps <= LUCKY * expected:  # about as fast as in the search
         return first
-    careful = measure_step_size(runner, task, settings, eps, gamma / math.sqrt(2), expected)
-    return min(first, careful, key=lambda tuned: tuned.convergence.steps)
+    best = first
+    for half_octaves in range(1, MOST_HALF_OCTAVES + 1):
+        careful = measure_step_size(runner, task, settings, eps, gamma * 2 ** (-half_octaves / 2), expected)
+        if careful.convergence.steps < best.convergence.steps:
+            best = careful
+        elif best.ending is Ending.REACHED:
+            break
+    return best
 
 
 def expected_steps_for(length: float) -> float:
