@@ -23,7 +23,7 @@ MAX_BYTES = 250_000
 ABSOLUTE_PATH = re.compile(r"/(?:tmp|home|root|Users|usr|var|opt)/|site-packages")
 # What the text of each notebook relies on, as patterns of its outputs.
 FINDINGS = {
-    "tutorial": ("16 of 20 settings pass", "In tuned runs"),
+    "tutorial": ("16 of 20 settings pass", "In tuned runs", "DiLoCo shards=label: there is no tuned time"),
     "delay_and_compression": (r"best at tau = [1248], delta = 0\..* faster\sthan SGD", "momentum .* beats every cell"),
     "compare_on_your_model": ("until the held-out loss is", "that Adam reaches in 32 steps", "4 clients"),
     "compare_with_bounds": (
