@@ -120,7 +120,7 @@ class Network(Sharded, LocallySmooth):
 
     def _gradients(self, rows: list[Any], x: np.ndarray, xp: ModuleType) -> np.ndarray:
         W = self._on(xp, "_origin") + x
-        own = [W if W.ndim == 1 else W[i, :] for i in range(self.n)]
+        own = [W if W.ndim == 1 else W[i, :] for i in range(len(rows))]
         gradients = [self._one(*self._samples(r, xp), w, xp) for r, w in zip(rows, own, strict=True)]
         return xp.stack(gradients) + self.lam * W
 
@@ -135,11 +135,20 @@ class Network(Sharded, LocallySmooth):
     def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
         return self._gradients([self._own(i) for i in range(self.n)], x, xp)
 
-    def _sampled(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
+    def _drawn_rows(self, gens: list[np.random.Generator]) -> list[np.ndarray]:
         sizes = zip(gens, self.offsets[:-1], self._sizes, strict=True)
-        return self._gradients(
-            [first + (gen.random(self.batch) * m).astype(np.int64) for gen, first, m in sizes], x, xp
-        )
+        return [first + (gen.random(self.batch) * m).astype(np.int64) for gen, first, m in sizes]
+
+    def _sampled(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
+        return self._gradients(self._drawn_rows(gens), x, xp)
+
+    @property
+    def _leaves_workers_out(self) -> bool:
+        return self.noise == "batch" or not self.stochastic
+
+    def _grads_of_some(self, workers: np.ndarray, x: np.ndarray, gens: list[np.random.Generator]) -> np.ndarray:
+        rows = self._drawn_rows(gens) if self.stochastic else [self._own(i) for i in range(self.n)]
+        return self._gradients([rows[i] for i in workers], x if x.ndim == 1 else x[workers], np)
 
     def _within(self, reach: float) -> Curvature:
         R = up(reach + float(np.linalg.norm(self._origin)) * (1 + gamma(self.d + 4)), 2)

@@ -201,7 +201,7 @@ _LOOP_SOURCES = {  # loops that call one worker's kernel for all workers
 
 _HELD_OUT_LOOP = _LOOP_SOURCES[VALUES].replace("w.weights[i] * ", "")  # held-out samples belong to no worker
 
-# It leaves out the workers that are not drawn, as ``ArrayWorld.grad`` does.  A linear model draws one number a sample.
+# It leaves out the workers that are not drawn, as ``ArrayWorld.grad`` does.  A batch draws one number a sample.
 _LOOP_WITH_IDLE = """def outer(w, first, x, gens, exact, out):
     data = w.data
     has_idle = exact == 0 and foresee(w)

@@ -56,6 +56,14 @@ def test_every_number_keeps_its_bits(monkeypatch, method, hyper, options, engine
     assert_same_bits(monkeypatch, method, problem(**options), hyper, engine=engine)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("engine", ["numpy", "numba"])
+@pytest.mark.parametrize("batch", [3, None])
+def test_a_network_keeps_its_bits(monkeypatch, batch, engine):
+    network = vr.get_problem("network", n=N, samples=10 * N, hidden=2, batch=batch)
+    assert_same_bits(monkeypatch, "fedavg", network, SAMPLED, engine=engine)
+
+
 def test_small_sparse_data_take_one_product_for_all_workers(monkeypatch):
     assert_same_bits(monkeypatch, "fedavg", problem(is_sparse=True, batch=None), SAMPLED, engine="numpy")
 
