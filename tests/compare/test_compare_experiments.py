@@ -53,6 +53,7 @@ def test_each_cell_of_a_map_of_an_experiment_repeats():
     assert (result.experiment.hyper["H"], result.experiment.network["latency"]) == (4, 1)
 
 
+@pytest.mark.exhaustive
 def test_the_answer_names_the_defaults_that_may_decide_it():
     experiment = vr.Experiment("slowmo(H=2, alpha=1)", EASY, network=LINK, target="1%")
     answer = " ".join(str(vr.compare([experiment, "co2(H=2, tau=0, alpha=1)"], **QUICK)).split())

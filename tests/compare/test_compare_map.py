@@ -175,7 +175,7 @@ def test_a_wrong_map_is_refused(asked, said):
         vr.compare("dd_ef_sgd", **QUICK, **asked)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_cell_is_the_comparison_with_its_values(delays):
     alone = vr.compare(["gd", "dd_ef_sgd(tau=2)"], delta=0.125, latency="100ms", bandwidth="1Gbit/s", **QUICK)
     frame = delays.to_frame().set_index(["tau", "delta"])
@@ -192,7 +192,7 @@ def test_a_stored_map_gives_the_same_answer_but_has_no_sliders(delays):
             again.explore()
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_moved_slider_prices_the_known_steps_and_runs_nothing(delays, monkeypatch):
     latency, _, picture = delays.explore().children
     drawn, plot, before = [], Comparison.plot, picture.value

@@ -40,7 +40,7 @@ def test_only_an_open_outer_rate_under_a_delay_of_rounds_is_tuned():
     assert not any(map(outer_rates, ("co2(tau=0)", "co2(alpha=1)", "co2(alpha=[0.5, 1])", "streaming_diloco", "lasgd")))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_co2_is_ranked_at_a_stable_outer_step():
     methods = ["co2(H=8)", "co2(H=8, alpha=1)"]
     result = vr.compare(methods, over={"tau": [0, 1]}, problem="quadratic(d=4, mu=0.05)", rivals=False, **QUICK)

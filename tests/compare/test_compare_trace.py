@@ -58,7 +58,7 @@ def test_deco_hides_a_constant_link_and_names_its_choice():
     assert static.tuned == pytest.approx(0.1 * static.tuned_steps, abs=0.1 * (chosen["tau"] + 1))  # no step waits
     # A step of 100 ms hides 1.6 Mbit, which is the whole model.
     assert static.rule_settings == chosen
-    assert f"is tau = {chosen['tau']:g} and delta = {chosen['delta']:.3g}. We wrote its rule" in in_a_line(result)
+    assert f"is tau = {chosen['tau']:g} and delta = {chosen['delta']:.3g}, by a rule from memory." in in_a_line(result)
     again = static.experiment
     assert again.hyper["tau"] == chosen["tau"]
     assert vr.simulate(again).time_to()["simulated_steps"] == static.tuned_steps
@@ -88,7 +88,7 @@ def test_deco_says_what_has_limited_its_choice_and_leads_to_a_bound():
     assert all("--accumulate 2" in line and "--target" in line for line in (check, repeat))
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_a_winner_that_adapts_gets_no_call_of_the_optimiser(file, monkeypatch):
     monkeypatch.setattr("verify_rates._compare.answer.races.Race.winner", 0)
     result = vr.compare("deco_sgd", trace=file, latency="150ms", target=1e-4, worst_case=False, **SMALL)
@@ -116,7 +116,7 @@ def test_the_controller_brings_each_static_rival_once(named, labels):
     assert [entry.label for entry in entries if entry.is_in_hindsight] == ["dd_ef_sgd"]
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_choice_in_hindsight_is_never_slower_than_the_other_static_ones(race):
     sgd, adaptive, static, hindsight = (study.points for study in race.studies)
     for place in range(2):

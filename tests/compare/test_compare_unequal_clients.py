@@ -18,6 +18,7 @@ def clients(folder, steepness, rows=60):
     return vr.get_problem("ridge", data=str(file), lam=0.1)
 
 
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("steepness", [2, 3, 5])
 def test_local_steps_are_found_although_two_of_them_do_not_pay(steepness, tmp_path):
     methods = ["scaffold(alpha=1)", "scaffold(alpha=1, H=[1, 2, 4, 8, 16, 32, 64])", "gd"]
@@ -26,6 +27,7 @@ def test_local_steps_are_found_although_two_of_them_do_not_pay(steepness, tmp_pa
     assert searched <= 1.1 * listed < plain
 
 
+@pytest.mark.exhaustive
 def test_the_answer_names_equal_weights_and_the_figure_an_untuned_default(tmp_path):
     result = vr.compare(["gd", "scaffnew"], problem=clients(tmp_path, 1, rows=55), **QUESTION)
     assert "differ in size, but have equal weights" in str(result)

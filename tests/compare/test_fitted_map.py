@@ -7,7 +7,7 @@ import pytest
 import verify_rates as vr
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_cell_of_gradient_descent_is_near_the_textbook_rate():
     problem = vr.get_problem("logistic", data="breast_cancer", lam=0.01, n=4)
     network = {"compute": "200ms", "latency": "1s", "bandwidth": "100Mbit/s"}

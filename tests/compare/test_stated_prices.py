@@ -39,6 +39,9 @@ def test_a_few_steps_rank_nothing_even_without_plain_sgd(target, is_brief):
     assert bool(answer.advice) != is_brief
 
 
+@pytest.mark.exhaustive(
+    in_ci=["gossip_sgd-complete-False-False", "local_sgd(H=4)-ring-False-True", "lasgd(H=4)-ring-True-True"]
+)
 @pytest.mark.parametrize(
     ("method", "topology", "stay_apart", "averages"),
     [

@@ -170,6 +170,7 @@ def test_a_later_definition_changes_no_experiment():
     assert [vr.simulate(one).setup.topology.W[0, 1] > 0 for one in graphs] == [True, False]
 
 
+@pytest.mark.exhaustive
 def test_runs_keep_their_step_in_another_process():
     factor = [1]
     runs = vr.simulate(experiment(method=descent(factor), hyper={"lr": 0.2}, compressor=None))

@@ -25,6 +25,7 @@ def tuned():
     return vr.simulate("ef_sgd", PROBLEM, {"gamma": 4}, steps=60, seeds=2, **options)
 
 
+@pytest.mark.exhaustive
 def test_a_converging_run_gets_four_curves_and_a_plain_axis(tuned):
     errors = tuned.values["distance"].mean(axis=0)
     assert errors[-1] < 0.05 * errors[0]
@@ -38,6 +39,7 @@ def test_a_converging_run_gets_four_curves_and_a_plain_axis(tuned):
     assert tuned.plot(Figure().subplots(), guarantee=True, title="").get_title() == ""
 
 
+@pytest.mark.exhaustive
 def test_the_covered_runs_are_those_of_the_proved_learning_rate(tuned, monkeypatch):
     monkeypatch.setattr(bounded_errors, "MAX_RECORDS", 25)
     answer = vr.guarantee(tuned)
@@ -75,6 +77,7 @@ def test_a_useful_bound_needs_no_other_run():
     assert vr.guarantee(run(1, measures="distance")).covered is None
 
 
+@pytest.mark.exhaustive
 def test_the_command_still_reports_that_the_given_run_has_no_guarantee(tmp_path):
     job = ["simulate", "gd", "lr=3", "--steps", "9", "--guarantee", "--plot", str(tmp_path / "bound.png")]
     done = CliRunner().invoke(main, job)

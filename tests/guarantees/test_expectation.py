@@ -128,7 +128,7 @@ def test_a_failed_premise_is_named(arguments, reason):
         expected_errors(run(**arguments).setup, "distance", 1000)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 @pytest.mark.parametrize("noise", ["batch=2", "sigma2=3"])
 def test_a_learning_rate_without_a_bound_gets_the_curve_of_its_runs(noise):
     answer = vr.guarantee(run("dd_ef_sgd", noise, {"gamma": 1.2, "tau": 1}, 12, compressor="randk:10", seeds=100))

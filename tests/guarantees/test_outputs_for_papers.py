@@ -83,6 +83,7 @@ def test_each_curve_meets_the_target_at_the_cost_in_its_row(unproved):
             assert costs[np.argmax(errors <= target.get_ydata()[0])] == pytest.approx(cost, rel=0.02)
 
 
+@pytest.mark.exhaustive
 def test_each_network_has_a_panel_of_seconds_with_bands_and_bounds(timed):
     figure = timed.plot_errors(x=["rounds", "seconds"], bounds=True, labels={"SGD": "baseline"}, colors={"SGD": "red"})
     assert [axes.get_title() for axes in figure.axes] == ["", *NETWORKS]
@@ -158,6 +159,7 @@ def test_each_kind_of_caveat_reaches_every_output(timed, tmp_path, monkeypatch):
         assert ("do this" in words(output)) != ("caption" in name)
 
 
+@pytest.mark.exhaustive
 def test_guarantee_compare_and_figures_have_the_same_caveats(tmp_path):
     generator = np.random.default_rng(0)
     X = generator.normal(size=(120, 8)) * np.geomspace(1, 0.3, 8)
@@ -288,6 +290,7 @@ def test_a_caption_that_two_figures_could_mean_names_its_own(timed, unproved, ca
     assert caplog.messages == [caption.WHICH_FIGURE]
 
 
+@pytest.mark.exhaustive(in_ci=["1ms-0-False"])
 @pytest.mark.parametrize(
     ("compute", "sigma2", "is_said"), [("1ms", 0.001, True), ("9s", 0.001, False), ("1ms", 0, False)]
 )

@@ -142,6 +142,7 @@ def diana():
     return vr.Experiment("diana(delta=0.125)", "quadratic(n=2, d=8, mu=0.5)", seeds=2, engine="numpy")
 
 
+@pytest.mark.exhaustive
 def test_an_unstable_default_gives_way_to_the_suggested_value(diana):
     answer = vr.guarantee(diana)
     assert answer.verdict == "passed" and "beta" in answer.experiment._chosen

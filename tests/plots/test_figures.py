@@ -67,7 +67,7 @@ def published_rate(L, mu, delta):
     return (((1 - s) * q + math.sqrt((1 - s) ** 2 * q**2 + 4 * s)) / 2) ** 2
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_error_feedback_shows_the_published_rate(frames):
     c, letters = frames["error-feedback"].columns, frames["error-feedback"].parameters["letters"][0]
     rate = published_rate(letters["L"], letters["mu"], letters["delta"])

@@ -12,7 +12,7 @@ import shares
 KERNELS, COMPILED = "compilations", "runs of the compiled engine"
 RUNS, SOLVES = "runs", "semidefinite programs"
 QUICK = {KERNELS: 0, COMPILED: 0, RUNS: 100, SOLVES: 100}
-SLOW = {RUNS: 3000, SOLVES: 1500}
+SLOW = {RUNS: 1000, SOLVES: 1500}
 
 _counts = Counter()
 

@@ -71,7 +71,7 @@ class Found(NamedTuple):
 class JointSearch:
     """One search.  ``choice`` has the settings, and the values at which it begins."""
 
-    def __init__(self, entrant: Entrant, choice: Choice, max_steps: float, max_work: float = MAX_WORK) -> None:
+    def __init__(self, entrant: Entrant, choice: Choice, max_steps: float, max_work: float | None = None) -> None:
         self._entrant = entrant
         self._choice = choice
         self._max_steps = max_steps
@@ -84,7 +84,7 @@ class JointSearch:
         self._lowest = np.array([-math.inf, *(one.ends[0] for one in coordinates)])
         self._highest = np.array([math.inf, *(one.ends[1] for one in coordinates)])
 
-        self._work_left = min(LONGEST_RUNS * max_steps, max_work)
+        self._work_left = min(LONGEST_RUNS * max_steps, max_work or MAX_WORK)
         self._horizon = math.inf
         self._scores: dict[Point, float] = {}
         self._arrivals: dict[Point, Convergence] = {}
