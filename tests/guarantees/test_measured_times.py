@@ -201,3 +201,36 @@ def test_a_value_is_tuned_whatever_it_is_called(name):
     usual, named = tune(with_friction("a", declared)), tune(with_friction(name, declared))
     assert named.steps == usual.steps < math.inf
     assert named.hyper == {"gamma": usual.hyper["gamma"], name: usual.hyper["a"]}
+
+
+class Shifted(NamedTuple):
+    x: vr.Shared
+    u: vr.Shared
+    a: vr.Shared
+    v: vr.PerWorker
+
+
+class Mixing(NamedTuple):
+    gamma: float
+    mix: float = 0.5
+    rho: float = 0.9
+
+
+@vr.method(state=Shifted, hyper=Mixing, tuned={"mix": vr.Tunable("mixing weight", 0.01, 1), "rho": "momentum"})
+def heavy_shift(s, w, h, t):
+    sent = vr.compress(w, vr.grad(w, s.x) - s.v)
+    arrived = vr.mean(w, sent)
+    u = h.rho * s.u + s.a + arrived
+    return Shifted(s.x - h.gamma * u, u, s.a + h.mix * arrived, s.v + h.mix * sent)
+
+
+@pytest.mark.exhaustive
+def test_values_that_stay_are_found_although_all_fast_ones_leave_the_target():
+    """Top-k biases the shifts, so most values pass the target and then settle above it."""
+    problem = "logistic(data=a9a, samples=320, shards=label, lam=0.01, batch=16)"
+    task = {"compressor": "topk:12", "workers": 4, "measure": "function_gap", "target": 0.03, "engine": "numba"}
+    e = vr.Experiment(heavy_shift, problem, **task)
+    tuned = tune(e, max_steps=4000)
+    assert tuned.steps < math.inf
+    errors = vr.simulate(e.replace(**tuned.hyper, steps=3000, seeds=32, seed=7)).values["function_gap"].mean(axis=0)
+    assert errors[100:].mean() < 1.1 * 0.03 * errors[0]

@@ -111,7 +111,6 @@ def test_with_top_k_the_bound_is_that_of_error_feedback(residual):
     assert CONDITION in " ".join(str(own).split()) and CONDITION in " ".join(own.rate.latex(proof=False).split())
 
 
-@pytest.mark.slow
 def test_signs_with_the_same_delta_get_no_bound():
     """Every entry of a scaled sign is sent, so nothing is fed back."""
     method, problem = error_feedback(usual), "quadratic(d=2, n=2, mu=0.5, zeta2_star=0.1)"
@@ -156,6 +155,5 @@ def test_a_certificate_is_confirmed_only_under_the_name_that_states_the_conditio
             confirm_rate(damaged)
 
 
-@pytest.mark.slow
 def test_the_theorem_for_all_parameters_states_the_condition_too():
     assert CONDITION in " ".join(str(answer_to("dgc(beta=0)", "topk:2").rate.formula()).split())

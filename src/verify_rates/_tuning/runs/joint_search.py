@@ -24,7 +24,7 @@ from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs import schedule_tuner
 from verify_rates._tuning.runs.coordinates import DIGITS, Coordinate
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import Convergence
+from verify_rates._tuning.runs.runner import MAX_STABILITY_STEPS, Convergence
 from verify_rates._tuning.runs.step_size_search import (
     BETTER,
     HORIZON_GROWTH,
@@ -89,7 +89,7 @@ class JointSearch:
         self._scores: dict[Point, float] = {}
         self._arrivals: dict[Point, Convergence] = {}
         self._scores_last_error = False  # in place of the steps to the target
-        self._has_met_instability = False
+        self._rejected: dict[Point, float] = {}  # the steps of runs that have arrived, and then left the target
         self._has_gained = False  # by the last descent
 
     def search(self, start: Start) -> Found:
@@ -107,6 +107,8 @@ class JointSearch:
                 break
             horizon = min(HORIZON_GROWTH * horizon, SHORT_HORIZON, self._max_steps)
 
+        if self._rejected and not self._arrivals:
+            point = self._begin_at_lowest_floor()
         if not self._arrivals:
             found = self._search_learning_rate(point, start)
             if found.tuned.ending is Ending.REACHED:
@@ -172,6 +174,18 @@ class JointSearch:
         if is_nearly_there and not self._arrivals and horizon < min(self._max_steps, SHORT_HORIZON):
             return point  # the next horizon lets runs arrive, and their steps are the better score
         return self._descend(point, direction=1)
+
+    def _begin_at_lowest_floor(self) -> np.ndarray:
+        """Find the values with the lowest error after a long run, and begin again there.
+
+        A descent sees only the first arrival.  Among runs that all leave the target, it drifts to values that merely
+        leave it later, and would miss those that stay.
+        """
+        choice, gamma = self._read(min(self._rejected, key=self._rejected.__getitem__))
+        steps = int(min(MAX_STABILITY_STEPS, self._max_steps))
+        choice, gamma = JointSearch(self._entrant, choice, steps).lower_last_error(gamma, steps)
+        self._work_left = max(self._work_left, min(LONGEST_RUNS * steps, MAX_WORK))
+        return self._begin(self._point_of(gamma, choice), steps)
 
     def _tune_length(self, point: np.ndarray) -> np.ndarray:
         """Double or halve the length of a step while that helps."""
@@ -288,7 +302,7 @@ class JointSearch:
         leads = run.crossing < self._fewest_steps
         self._arrivals[point] = run
         # Where unstable runs arrive first, they would draw the whole descent towards them.
-        return math.inf if leads and self._has_met_instability and self._diverges_later(point) else run.crossing
+        return math.inf if leads and self._rejected and self._diverges_later(point) else run.crossing
 
     def _try_to_end(self, point: Point) -> float:
         """Score a run by its last error."""
@@ -309,5 +323,5 @@ class JointSearch:
             return False
         del self._arrivals[point]
         self._scores[point] = math.inf
-        self._has_met_instability = True
+        self._rejected[point] = steps
         return True
