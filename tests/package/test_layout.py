@@ -15,6 +15,7 @@ import pytest
 from example_world import OF_OPERATIONS, within_a_step
 
 import verify_rates
+from verify_rates.solvers.compressors import REGISTRY as COMPRESSORS
 from verify_rates.solvers.method import REGISTRY, methods
 from verify_rates.solvers.topologies.fixed_graphs import GRAPHS, OWN_GRAPHS
 
@@ -129,9 +130,9 @@ def test_constraints_are_names_and_versions():
 
 @pytest.fixture
 def same_catalogue_afterwards():
-    """An example may register a method or a topology, which other tests must not find."""
+    """An example may register a method, a compressor or a topology, which other tests must not find."""
     methods()
-    before = [(table, set(table)) for table in (REGISTRY, GRAPHS, OWN_GRAPHS)]
+    before = [(table, set(table)) for table in (REGISTRY, COMPRESSORS, GRAPHS, OWN_GRAPHS)]
     yield
     for table, names in before:
         for name in table.keys() - names:
