@@ -66,13 +66,26 @@ def held_out_accuracy(s: _State, w: _Run, h: object) -> float:
 LOSSES: dict[str, Callable[..., float]] = {"loss": loss, "held_out_loss": held_out_loss, ACCURACY: held_out_accuracy}
 
 
+class OwnName(str):
+    """The name of a user's measure that is called like our accuracy.  It is an error, as all their measures are."""
+
+    __slots__ = ()
+
+
+def name_of(measure: Callable[..., float]) -> str:
+    """Return the name under which a run records this measure."""
+    is_namesake = measure.__name__ == ACCURACY and measure is not held_out_accuracy
+    return OwnName(ACCURACY) if is_namesake else measure.__name__
+
+
 def rises(measure: object) -> bool:
     """Whether this measure, or the one of this name, is an accuracy.
 
     Then more is better, its target is a value of its own and no share of the first one, and its axis is linear.
     """
-    name = getattr(measure, "__name__", measure)
-    return isinstance(name, str) and name in (ACCURACY, f"running_mean({ACCURACY})")
+    if isinstance(measure, str):
+        return measure in (ACCURACY, f"running_mean({ACCURACY})") and not isinstance(measure, OwnName)
+    return measure is held_out_accuracy
 
 
 def as_error(measure: object, values: Values) -> Values:

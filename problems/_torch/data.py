@@ -63,6 +63,13 @@ class Samples:
         self._require_finite(batch, rows)
         return batch
 
+    def subset(self, size: int) -> Samples:
+        """A fixed random choice of at most so many rows.  It needs tensors whose rows have equal chances."""
+        few = copy.copy(self)
+        few.size = min(size, self.size)
+        few.columns = self.take(np.sort(np.random.default_rng(0).choice(self.size, few.size, replace=False)))
+        return few
+
     def in_batches(self, most: int, may_sort: bool = True) -> list[tuple[np.ndarray, float]]:
         """All samples in batches of at most so many rows, each with the weight of one of its rows.
 

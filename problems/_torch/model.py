@@ -32,7 +32,6 @@ with later():
     from torch import nn
 
 CALIBRATION = 1024  # samples of all clients together, at least, that give the running statistics
-FEW_PASSES = 4  # over all samples of a client; larger passes would save nothing
 
 
 class Passes(NamedTuple):
@@ -178,8 +177,7 @@ class Model:
         """The rows of each pass over all samples, with the weight of one row."""
         mixes_rows = any(layer.training for layer in self.norms)
         may_regroup = self.passes.is_separable and not mixes_rows
-        batches = np.clip(samples.size // (FEW_PASSES * self.batch), self.passes.room, self.passes.capacity)
-        most = self.batch * (int(batches) if may_regroup else 1)
+        most = self.batch * (self.passes.capacity if may_regroup else 1)
         return samples.in_batches(most, may_regroup)
 
     def _weighted_losses(self, samples: Samples) -> Iterator[tuple[torch.Tensor, float]]:

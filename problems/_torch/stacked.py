@@ -1,7 +1,7 @@
-"""The minibatch gradients of many workers in one pass.  On a small model, PyTorch spends its time on calls.
+"""The gradients of many workers and seeds in one pass, and the losses of many models.
 
-``torch.vmap`` runs the module with each worker's weights on each worker's batch.  It is used only for a module that it
-is seen to handle, and every other module takes the loop over the workers.
+On a small model, PyTorch spends its time on calls.  ``torch.vmap`` runs the module with each worker's weights on each
+worker's batch.  It is used only for a module that it is seen to handle, and every other module takes the plain loops.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from contextlib import suppress
 import numpy as np
 
 from verify_rates._support.lazy_imports import later
+from verify_rates.problems._torch.call_recorder import Divisors, watched
 from verify_rates.problems._torch.copies import trained_weights
 from verify_rates.problems._torch.data import Samples
 from verify_rates.problems._torch.model import Model, loss_in
@@ -28,40 +29,49 @@ with later():
 FEWEST_WORKERS = 6  # that pay for the overhead of vmap
 # A model with more weights, or with results too large for so many workers, spends its time on arithmetic.
 MOST_WEIGHTS, MOST_WORKERS = 2**14, 64
+MOST_MODELS = 32  # whose losses one pass computes
+SHARE_OF_ROWS = 8  # that pass takes one in so many of the rows that fit into a plain one
 
 
 def stacked_gradients(
     model: Model, clients: Sequence[Samples], points: np.ndarray, gens: Sequence[np.random.Generator], out: np.ndarray
 ) -> None:
-    """Write what ``Model.drawn_gradient`` would for one batch of each client, at the points (1 or n, d)."""
+    """Write what ``Model.drawn_gradient`` would into ``out``, (n, seeds, d), at the points (1 or n, seeds, d).
+
+    ``gens`` has the generators of all seeds for the first client, then those for the second, and so on.
+    """
     model.set_mode(dropout=True, batch_statistics=True)
     points = np.broadcast_to(points, out.shape)
-    uniform = np.array([gen.random(model.batch + 1) for gen in gens])
-    rows = [samples.drawn(own[:-1]) for samples, own in zip(clients, uniform, strict=True)]
+    uniform = np.array([gen.random(model.batch + 1) for gen in gens]).reshape(*out.shape[:2], -1)
+    rows = [samples.drawn(own[:, :-1]) for samples, own in zip(clients, uniform, strict=True)]
     out[:] = math.nan
-    for group in _groups(len(clients)):
+    for group in _groups(len(clients), MOST_WORKERS):
         with suppress(Exception):  # the loop knows what to make of a failure
             out[group] = _one_pass(model, clients[group], points[group], rows[group])
     # A batch whose targets are all ignored has no finite loss, but the loop gives it the gradient 0.
-    for i in np.flatnonzero(~np.isfinite(out).all(axis=1)).tolist():
-        model.load(points[i])
-        out[i] = 0.0
-        model.add_gradient(model.loss_of(clients[i], rows[i], int(SEEDS * uniform[i, -1])), 1.0, out[i])
+    for i, k in np.argwhere(~np.isfinite(out).all(axis=2)).tolist():
+        model.load(points[i, k])
+        out[i, k] = 0.0
+        model.add_gradient(model.loss_of(clients[i], rows[i][k], int(SEEDS * uniform[i, k, -1])), 1.0, out[i, k])
 
 
-def _groups(n: int) -> list[slice]:
-    count = math.ceil(n / MOST_WORKERS)
+def _groups(n: int, most: int) -> list[slice]:
+    count = math.ceil(n / most)
     return [slice(n * k // count, n * (k + 1) // count) for k in range(count)]
 
 
-def _one_pass(model: Model, clients: Sequence[Samples], points: np.ndarray, rows: Sequence[np.ndarray]) -> np.ndarray:
-    """Return the gradients, (n, d); NaN for a worker whose loss is not finite."""
-    n, first = len(clients), clients[0]
-    batches = [tensors_in(samples.take(own)) for samples, own in zip(clients, rows, strict=True)]
-    weights = {
-        name: torch.tensor(points[:, span].reshape(n, *like.shape), dtype=like.dtype, requires_grad=True)
+def _stacked_weights(model: Model, points: np.ndarray) -> dict[str, torch.Tensor]:
+    return {
+        name: torch.tensor(points[..., span].reshape(-1, *like.shape), dtype=like.dtype, requires_grad=True)
         for (name, like), span in zip(trained_weights(model.module).items(), model.spans, strict=True)
     }
+
+
+def _one_pass(model: Model, clients: Sequence[Samples], points: np.ndarray, rows: Sequence[np.ndarray]) -> np.ndarray:
+    """Return the gradients in the shape of the points; NaN where the loss is not finite."""
+    first, weights = clients[0], _stacked_weights(model, points)
+    taken = [tensors_in(samples.take(own.ravel())) for samples, own in zip(clients, rows, strict=True)]
+    batches = (torch.cat(column).unflatten(0, (-1, model.batch)) for column in zip(*taken, strict=True))
 
     def loss_of(own_weights: dict[str, torch.Tensor], *tensors: torch.Tensor) -> torch.Tensor:
         remaining = iter(tensors)
@@ -69,24 +79,53 @@ def _one_pass(model: Model, clients: Sequence[Samples], points: np.ndarray, rows
         outputs = torch.func.functional_call(model.module, own_weights, tuple(call.inputs), call.named)
         return loss_in(first.name, model.loss, outputs, call)
 
-    losses = torch.vmap(loss_of)(weights, *map(torch.stack, zip(*batches, strict=True)))
+    losses = torch.vmap(loss_of)(weights, *batches)
     gradients = torch.autograd.grad(losses.sum(), list(weights.values()), materialize_grads=True)
-    found = np.hstack([gradient.reshape(n, -1).numpy() for gradient in gradients])
+    found = np.hstack([gradient.reshape(len(losses), -1).numpy() for gradient in gradients])
     found[~losses.isfinite().numpy().ravel()] = math.nan
-    return found
+    return found.reshape(points.shape)
+
+
+def stacked_losses(model: Model, samples: Samples, points: np.ndarray) -> np.ndarray:
+    """Return ``Model.training_loss`` at each point.  It is not finite where only the plain loop can tell."""
+    model.set_mode(dropout=False, batch_statistics=True)
+    losses = np.full(len(points), math.nan)
+    passes = samples.in_batches(model.batch * model.passes.capacity // SHARE_OF_ROWS)
+    for group in _groups(len(points), MOST_MODELS):
+        with suppress(Exception), torch.no_grad():  # the loop knows what to make of a failure
+            weights = _stacked_weights(model, points[group])
+            counted = [(*_losses_on(model, samples, rows, weights), weight) for rows, weight in passes]
+            shares = np.array([count * weight for _, count, weight in counted])
+            losses[group] = np.average([found for found, count, _ in counted if count], 0, shares[shares > 0])
+    return losses
+
+
+def _losses_on(
+    model: Model, samples: Samples, rows: np.ndarray, weights: dict[str, torch.Tensor]
+) -> tuple[np.ndarray, float]:
+    """Return the losses of all models on these rows, and the weight of that pass in a mean."""
+    call, divisors = samples.form.call(samples.name, samples.take(rows), model.device), Divisors()
+
+    def loss_of(own_weights: dict[str, torch.Tensor]) -> torch.Tensor:
+        with watched(divisors if model.passes.divides_inside else None):
+            outputs = torch.func.functional_call(model.module, own_weights, tuple(call.inputs), call.named)
+        with watched(divisors):
+            return loss_in(samples.name, model.loss, outputs, call)
+
+    return torch.vmap(loss_of)(weights).double().numpy().ravel(), divisors.count(len(rows))
 
 
 def may_stack(model: Model, clients: Sequence[Samples]) -> bool:
     """Whether one pass for many workers pays, and gives what the loop gives."""
     is_small = len(model.start) <= MOST_WEIGHTS and model.passes.capacity >= MOST_WORKERS
-    if not is_small or len(clients) < FEWEST_WORKERS or model.device.type != "cpu":
+    if not is_small or model.device.type != "cpu":
         return False
     if model.passes.seeds_python or model.norms or any(model.hooks) or model.hides_weights:
         return False
     is_ragged = len({repr((one.form, mapped(_kind_of_row, one.columns))) for one in clients}) > 1
     if is_ragged or not all(map(_is_plain, model.module.modules())):
         return False
-    return _agrees_with_loop(model, clients[:FEWEST_WORKERS])
+    return _agrees_with_loop(model, [clients[i % len(clients)] for i in range(FEWEST_WORKERS)])
 
 
 def _kind_of_row(column: torch.Tensor) -> object:
@@ -118,3 +157,19 @@ def _agrees_with_loop(model: Model, clients: Sequence[Samples]) -> bool:
         model.load(points[seed])
         model.drawn_gradient(samples, np.random.default_rng(seed), 1, expected[seed])
     return bool(np.isfinite(found).all()) and agree(model, found, expected)
+
+
+def may_stack_losses(model: Model, samples: Samples) -> bool:
+    """Whether one pass for many models gives what the loop gives."""
+    if not (model.passes.stacks and model.passes.is_separable):
+        return False
+    points = np.array([nearby(model, seed) for seed in range(2)])
+    model.load(np.full_like(points[0], math.nan))  # as for the gradients
+    with warnings.catch_warnings():
+        warnings.simplefilter("error")
+        found = stacked_losses(model, samples, points)
+    expected = []
+    for point in points:
+        model.load(point)
+        expected.append(model.training_loss(samples))
+    return bool(np.isfinite(found).all()) and agree(model, found, np.array(expected))

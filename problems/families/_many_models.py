@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 ROWS_AT_ONCE = 512  # their margins at 64 points stay in the cache
 ENTRIES_A_COLUMN = 4  # of a block at least, since it also takes a pass over all columns
 SMALL_LOSS = 0.02  # below this mean, rounding 1 + exp(.) would cost digits
+SINGLE_ROWS_AT_ONCE, SINGLE_FACTORS = 2048, 16  # in float32, whose range holds the product of only a few factors
 MANY_ROWS = 256  # of one step, from which SciPy's products repay its overhead
 
 OfMargins = Callable[[np.ndarray, np.ndarray], np.ndarray]  # of the margins z = a'x and the targets y
@@ -33,15 +34,27 @@ class RowBlocks:
     y: np.ndarray
     weights: np.ndarray
 
+    def _rows_of_blocks(self, least: int) -> list[slice]:
+        height = max(least, ENTRIES_A_COLUMN * math.prod(self.A.shape) // max(self.A.size, 1))
+        return [slice(first, first + height) for first in range(0, len(self.y), height)]
+
+    def _block(self, rows: slice) -> np.ndarray | csc_array:
+        """Column by column, a sparse product reads the points in their order."""
+        return self.A[rows] if isinstance(self.A, np.ndarray) else self.A[rows].tocsc()
+
     @cached_property
     def _blocks(self) -> list[tuple[np.ndarray | csc_array, np.ndarray, np.ndarray]]:
-        height = max(ROWS_AT_ONCE, ENTRIES_A_COLUMN * math.prod(self.A.shape) // max(self.A.size, 1))
+        blocks = self._rows_of_blocks(ROWS_AT_ONCE)
+        return [(self._block(rows), self.y[rows, None], self.weights[rows]) for rows in blocks]
+
+    @cached_property
+    @np.errstate(over="ignore")
+    def _single_blocks(self) -> list[tuple[np.ndarray | csc_array, np.ndarray]]:
+        """The rows times -y in float32, and their weights."""
         blocks = []
-        for first in range(0, len(self.y), height):
-            rows = slice(first, first + height)
-            # Column by column, a product reads the points in their order.
-            A = self.A[rows] if isinstance(self.A, np.ndarray) else self.A[rows].tocsc()
-            blocks.append((A, self.y[rows, None], self.weights[rows]))
+        for rows in self._rows_of_blocks(SINGLE_ROWS_AT_ONCE):
+            signed = (self._block(rows) * -self.y[rows, None]).astype(np.float32)
+            blocks.append((signed if isinstance(signed, np.ndarray) else signed.tocsc(), self.weights[rows]))
         return blocks
 
     def mean_losses(self, points: np.ndarray, losses: OfMargins, *, is_logistic: bool) -> np.ndarray:
@@ -55,6 +68,22 @@ class RowBlocks:
             if (missing := np.isnan(sums[:, block])).any():
                 sums[missing, block] = weights @ losses(z if missing.all() else z[:, missing], y)
         return sums.sum(axis=1)
+
+    @np.errstate(all="ignore")
+    def single_logistic_losses(self, points: np.ndarray) -> np.ndarray:
+        """Return that sum for the logistic loss, computed in float32.  It is not finite where float32 overflows."""
+        columns = np.ascontiguousarray(points.T, np.float32)
+        total = np.zeros(len(points))
+        for signed, weights in self._single_blocks:
+            factors = signed @ columns
+            np.exp(factors, out=factors)
+            factors += 1
+            if len(weights) % SINGLE_FACTORS or (weights != weights[0]).any():
+                total += weights @ np.log(factors)
+            else:
+                products = factors.reshape(SINGLE_FACTORS, -1, len(points)).prod(axis=0)
+                total += weights[0] * np.log(products).sum(axis=0, dtype=float)
+        return total
 
     def mean_gradients(self, points: np.ndarray, slopes: OfMargins) -> np.ndarray:
         """Return the gradient of that sum at each point."""

@@ -77,7 +77,7 @@ def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
     has_own_code = is_own(single) or hasattr(single, "terms") or getattr(single, "runs_on_arrays", False)
     if has_own_code or any(map(callable, vars(single).values())):
         raise _NoKey
-    if (content := _digest_of(problem)) is None:
+    if (content := digest_of(problem)) is None:
         raise _NoKey
     yield content
     # These notice a change in place of an array that the problem has made from its options.
@@ -88,7 +88,7 @@ def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
 
 
 @until_next_call
-def _digest_of(problem: Oracle) -> str | None:
+def digest_of(problem: Oracle) -> str | None:
     """It reads all data, and a guarantee asks for it before each run and each proof."""
     return fingerprint_of(problem)
 

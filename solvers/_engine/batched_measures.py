@@ -1,4 +1,4 @@
-"""Measure many recorded models in one pass over the data.  Both engines do so for linear models.
+"""Measure many recorded models in one pass over the data, on linear models and on small PyTorch models.
 
 With minibatches, one exact error costs as much as hundreds of steps.  So a ``Backlog`` collects the mean models of the
 records, and writes their errors into the trials later.  No step reads an error, so the states keep their bits.
@@ -19,7 +19,7 @@ from typing import Protocol, cast
 import numpy as np
 
 from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld, measure
-from verify_rates.solvers._engine.plan import Measure, Plan, Trial
+from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Trial
 from verify_rates.solvers._losses import held_out_accuracy, held_out_loss, loss
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.measures import distance, function_gap, grad_norm
@@ -34,6 +34,7 @@ LARGE_DATA = 2**17  # entries; smaller data lie in the processor's cache anyway
 Waiting = tuple[np.ndarray, np.ndarray]  # a model, and the place for its measures
 
 _may_be_rough = ContextVar("may_be_rough", default=False)
+_may_be_quick = ContextVar("may_be_quick", default=False)
 
 
 class LinearModel(Protocol):
@@ -55,6 +56,8 @@ class LinearModel(Protocol):
 
     def _rough_gaps_at(self, points: np.ndarray) -> np.ndarray: ...
 
+    def _quick_gaps_at(self, points: np.ndarray) -> np.ndarray: ...
+
     def _mean_grads_at(self, points: np.ndarray) -> np.ndarray: ...
 
     def _rows_of(self, draws: np.ndarray) -> np.ndarray: ...
@@ -64,19 +67,38 @@ class LinearModel(Protocol):
     def _slopes(self, z: np.ndarray, y: np.ndarray, xp: ModuleType) -> np.ndarray: ...
 
 
-def linear_model(plan: Plan) -> LinearModel | None:
-    """Return the problem if the job's measures can wait."""
-    if not hasattr(type(plan.problem), "_values_at") or is_own(plan.problem):
-        return None
+class StackedModel(Protocol):
+    """What a small PyTorch model offers if ``vmap`` can run it with many weights at once."""
+
+    _seeds_in_a_pass: int
+
+    def _losses_at(self, points: np.ndarray) -> np.ndarray: ...
+
+    def _grads_of_seeds(self, points: np.ndarray, gens: Generators) -> np.ndarray: ...
+
+
+def _can_wait(plan: Plan) -> bool:
     if vars(plan.problem).keys() & {"value", "grads"}:  # a user has replaced one, and it must be called
-        return None
+        return False
     are_plain = plan.measures and all(function in MEASURES for function in plan.measures.values())
-    return cast(LinearModel, plan.problem) if are_plain and not (plan.track or plan.running) else None
+    return bool(are_plain and not (plan.track or plan.running))
+
+
+def linear_model(plan: Plan) -> LinearModel | None:
+    """Return the problem if it is a linear model, and the job's measures can wait."""
+    is_linear = hasattr(type(plan.problem), "_values_at") and not is_own(plan.problem)
+    return cast(LinearModel, plan.problem) if is_linear and _can_wait(plan) else None
+
+
+def stacked_model(plan: Plan) -> StackedModel | None:
+    """Return the same for a PyTorch model whose seeds can share their passes."""
+    is_stacked = getattr(plan.problem, "_seeds_in_a_pass", 0) and _can_wait(plan)
+    return cast(StackedModel, plan.problem) if is_stacked else None
 
 
 @contextmanager
 def rough_errors(*, allowed: bool = True) -> Iterator[None]:
-    """Let the block's runs estimate their gaps from a part of large data.  No verdict or time may be read off them."""
+    """Let the block's runs estimate errors from a part of large data.  No verdict or time may be read off them."""
     token = _may_be_rough.set(allowed)
     try:
         yield
@@ -84,13 +106,29 @@ def rough_errors(*, allowed: bool = True) -> Iterator[None]:
         _may_be_rough.reset(token)
 
 
-def with_measured_share(plan: Plan) -> Plan:
-    """Return the plan with rough errors, if they are allowed.  Beside exact gradients they would save nothing."""
-    problem = linear_model(plan) if _may_be_rough.get() else None
+@contextmanager
+def quick_errors() -> Iterator[None]:
+    """Let the block's runs compute their gaps on large data in float32.  No verdict may be read off them."""
+    token = _may_be_quick.set(True)
+    try:
+        yield
+    finally:
+        _may_be_quick.reset(token)
+
+
+def with_cheaper_errors(plan: Plan) -> Plan:
+    """Return the plan with rough or quick errors, if they are allowed.  Beside exact gradients they save nothing."""
+    sample_loss = getattr(plan.problem, "_with_sampled_loss", None)  # of a PyTorch model
+    if _may_be_rough.get() and sample_loss and list(plan.measures.values()) == [loss] and _can_wait(plan):
+        rough, share = sample_loss() or (plan.problem, 1.0)
+        return replace(plan, problem=rough, measured_share=share)
+    problem = linear_model(plan) if _may_be_rough.get() or _may_be_quick.get() else None
     if problem is None or list(plan.measures.values()) != [function_gap] or not problem._draws_rows:
         return plan
-    sample = getattr(problem, "_sampled_losses", None)
-    return plan if sample is None else replace(plan, measured_share=len(sample.rows.y) / len(problem.y))
+    if _may_be_rough.get() and (sample := getattr(problem, "_sampled_losses", None)):
+        return replace(plan, measured_share=len(sample.rows.y) / len(problem.y))
+    is_quick = _may_be_quick.get() and problem.A.size >= LARGE_DATA and hasattr(problem, "_quick_gaps_at")
+    return replace(plan, has_quick_gaps=True) if is_quick else plan
 
 
 def points_at_once(plan: Plan) -> int:
@@ -125,7 +163,7 @@ class Backlog:
         self.plan = replace(plan, measures={name: plan.measures[name] for name in measures}) if measures else plan
         self.columns = [list(plan.measures).index(name) for name in self.plan.measures]
         self.world = world
-        self.batched = batched and linear_model(self.plan) is not None
+        self.batched = batched and bool(linear_model(self.plan) or stacked_model(self.plan))
         self.models: list[np.ndarray] = []
         self.places: list[np.ndarray] = []
 
@@ -139,7 +177,7 @@ class Backlog:
     @np.errstate(all="ignore")
     def flush(self) -> None:
         values: Sequence[Sequence[float]]
-        if self.models and self.plan.measured_share < 1:
+        if self.models and self.plan.measured_share < 1 and linear_model(self.plan):
             values = cast(LinearModel, self.plan.problem)._rough_gaps_at(np.array(self.models))[:, None].tolist()
         elif self.batched and len(self.models) >= FEWEST_POINTS:
             points = np.array(self.models)
@@ -152,9 +190,15 @@ class Backlog:
         self.models, self.places = [], []
 
     def _at(self, points: np.ndarray, function: Measure) -> np.ndarray:
-        problem = cast(LinearModel, self.plan.problem)
-        if function in OF_HELD_OUT:
-            return np.array([function(SimpleNamespace(x=point), self.world, None) for point in points])
+        problem, stacked = cast(LinearModel, self.plan.problem), stacked_model(self.plan)
+        if stacked and function is loss:
+            return stacked._losses_at(points)
+        if stacked or function in OF_HELD_OUT:
+            states = (cast(ArrayState, SimpleNamespace(x=point)) for point in points)
+            alone = replace(self.plan, measures={"": function})
+            return np.ravel([measure(alone, state, self.world, self.plan.hyper(0)) for state in states])
+        if self.plan.has_quick_gaps:
+            return problem._quick_gaps_at(points)
         if function is distance:
             return np.sum((points - self.world.optimum()) ** 2, axis=1)
         if function is grad_norm:

@@ -88,7 +88,8 @@ class Plan:
     ages: Ages | None = None  # for a step that calls stale
     words: tuple[str, ...] = ()  # the operations of its first and last steps
     idle_round: int = 0  # the steps of a round whose undrawn workers need no gradients; see ``idle_workers.py``
-    measured_share: float = 1.0  # of the samples; below 1 the gaps are estimates, see ``rough_errors``
+    measured_share: float = 1.0  # of the samples; below 1 the errors are estimates, see ``rough_errors``
+    has_quick_gaps: bool = False  # they may be computed in float32; see ``quick_errors``
 
     @property
     def n(self) -> int:

@@ -29,3 +29,14 @@ def test_the_rows_of_a_sweep_keep_their_columns_and_their_proved_steps():
 def test_a_comparison_opens(name):
     comparison = stored("comparisons")[name]
     assert json.loads(Comparison.from_dict(comparison).to_json()) == comparison
+
+
+@pytest.mark.slow
+def test_a_users_measure_may_be_called_like_our_accuracy():
+    def held_out_accuracy(s, w, h):
+        return 3 * vr.sqnorm(w, s.x - vr.optimum(w))
+
+    e = vr.Experiment("gd(lr=0.5)", "quadratic(L=1, mu=1, n=2)", measure=held_out_accuracy, steps=40)
+    assert vr.simulate(e).time_to()["simulated_steps"] == 2
+    assert vr.simulate(e.replace(until=2.0)).steps[-1] < 40
+    assert "squared distance" in str(vr.guarantee(e, over={"method": ["gd", "local_sgd(H=2)"]}))

@@ -1,4 +1,4 @@
-"""The workers of a small PyTorch model share one pass, but only where that gives the gradients of the loop."""
+"""The workers and seeds of a small PyTorch model share one pass, but only where that gives the loop's results."""
 
 import pickle
 import random
@@ -11,6 +11,8 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.checks._base import declaration_checks
 from verify_rates.problems._torch import stacked
 from verify_rates.problems.base import FAMILIES
+from verify_rates.problems.families._sampled_gap import LEAST_SAVING, SAMPLED_ROWS
+from verify_rates.solvers._engine.batched_measures import rough_errors
 
 with later():
     import torch
@@ -173,4 +175,78 @@ def test_a_large_client_is_read_in_few_passes(linear_calls):
     expected = nn.functional.cross_entropy(module(inputs), targets).item()
     linear_calls.clear()
     assert problem.value(problem.start) == pytest.approx(expected, rel=RTOL_FLOAT64)
-    assert len(linear_calls) == 5
+    assert linear_calls == [801, 800]  # a pass holds at most 256 batches
+
+
+def ignored_targets():
+    data = clients()
+    data[0][1][:5] = -100
+    return vr.torch_problem(network(), nn.CrossEntropyLoss(), data, batch=BATCH, weights="size")
+
+
+@pytest.mark.parametrize("make", [tied_frozen_and_unused, rows_as_dicts, class_weights, ignored_targets])
+def test_many_models_share_the_passes_of_their_losses(make, linear_calls):
+    problem = make()
+    problem.model.passes = problem.model.passes._replace(capacity=stacked.SHARE_OF_ROWS)  # passes of one batch
+    models = points(problem)
+    expected = [problem.value(x) for x in models]
+    np.testing.assert_allclose(problem._losses_at(models), expected, rtol=RTOL_FLOAT64)
+    linear_calls.clear()
+    problem._losses_at(models)
+    assert sum(linear_calls) == 2 * problem._samples  # each of the two layers reads each sample once
+
+
+def test_a_loss_that_overflows_is_that_of_the_loop():
+    problem = class_weights()
+    models = points(problem)
+    models[1] = np.nan
+    assert problem._losses_at(models) == pytest.approx([problem.value(x) for x in models], rel=RTOL_FLOAT64)
+
+
+@pytest.mark.parametrize(
+    ("method", "workers", "seeds"),
+    [("sgd", 2, 2), ("local_sgd(H=3)", 2, 4), ("dd_ef_sgd(tau=2, delta=0.3)", N, 11), ("diloco(H=2)", N, 3)],
+)
+@pytest.mark.parametrize("until", [None, 2.0])
+def test_seeds_that_share_their_passes_are_plain_runs(method, workers, seeds, until):
+    data = clients()
+    problem = vr.torch_problem(network(), nn.CrossEntropyLoss(), data[:workers], batch=BATCH, held_out=data[-1])
+    measures = ["loss", "grad_norm", "held_out_loss", "held_out_accuracy"]
+    e = vr.Experiment(
+        method, problem, {"lr": 0.05}, steps=12 if until is None else 60, every=6, seeds=seeds, until=until
+    )
+    joined, plain = (vr.simulate(e.replace(engine=engine), measures=measures) for engine in ("auto", "numpy"))
+    assert np.array_equal(joined.steps, plain.steps) and np.array_equal(joined.bits, plain.bits)
+    for name in measures:
+        np.testing.assert_allclose(joined.values[name], plain.values[name], rtol=1e-9)
+    np.testing.assert_allclose(joined.final["x"], plain.final["x"], atol=1e-9)
+
+
+def test_eight_seeds_take_the_passes_of_one_and_stay_in_float32(linear_calls):
+    data = [(x.float(), y) for x, y in clients()]
+    problem = problem_of(network().float(), data=data)
+    calls = []
+    for steps in (10, 10, 20):
+        linear_calls.clear()
+        final = vr.simulate("local_sgd(H=2, lr=0.1)", problem, steps=steps, every=steps, seeds=8).final["x"]
+        calls.append(len(linear_calls))
+    assert calls[2] - calls[1] == 2 * 10
+    assert np.array_equal(final, final.astype(np.float32))
+
+
+@pytest.mark.parametrize("layer", [lambda: nn.Identity(), lambda: nn.Dropout(0.1)], ids=["stacked", "in the loop"])
+def test_a_search_on_large_data_estimates_the_loss_from_a_part(layer, linear_calls):
+    inputs = torch.randn(LEAST_SAVING * SAMPLED_ROWS, 3).double()
+    data = list(zip(inputs.chunk(2), inputs.argmax(1).chunk(2), strict=True))
+    e = vr.Experiment("sgd(lr=0.3)", problem_of(network(layer()), data=data), steps=20, every=5, seeds=2)
+    runs, rows = [], []
+    for is_rough in (True, True, False):  # the first one also makes the trials
+        linear_calls.clear()
+        with rough_errors(allowed=is_rough):
+            runs.append(vr.simulate(e))
+        rows.append(sum(linear_calls))
+    _, rough, exact = runs
+    assert np.array_equal(rough.final["x"], exact.final["x"])
+    assert rough.values["loss"] == pytest.approx(exact.values["loss"], rel=0.03)
+    first_loss = 2 * len(inputs)  # every call tries its measure once, on all samples and through two layers
+    assert rows[1] - first_loss < 0.5 * (rows[2] - first_loss)

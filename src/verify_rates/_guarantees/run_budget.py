@@ -27,7 +27,7 @@ from verify_rates.theory._lyapunov.rate_result import Rate
 MAX_WORK = 6e10  # entries of dense samples that the runs read
 SPARSE_ENTRY = 8  # the cost of a stored entry of sparse data, in that unit
 COMPILED_STEP, INTERPRETED_STEP = 5e4, 1e6  # the overhead of a step
-BUDGET_SECONDS = 4.0  # estimated, without compiling; a 2 GHz Xeon takes about ten
+BUDGET_SECONDS = 3.0  # estimated, without compiling; a 2 GHz Xeon takes about ten
 SHORTER = 0.85  # the ratio of two lengths that are tried
 NEARLY_CHEAPEST = 1.25  # where no size fits, a smaller saving than this is not worth any steps or seeds
 TUNED_RUN_SECONDS = 3.0  # for the steps of one seed; a search makes about a dozen such runs before it gives up

@@ -1,7 +1,8 @@
-"""On large data, the runs of a search estimate their gaps from a sample.  Reported runs never do."""
+"""On large data, a search estimates its gaps from a sample, and tuned times take float32.  Checked runs do neither."""
 
 import numpy as np
 import pytest
+from scipy import sparse
 
 import verify_rates as vr
 from verify_rates._experiment.runs import first_step
@@ -10,7 +11,7 @@ from verify_rates._tuning import prediction
 from verify_rates.problems import get_problem
 from verify_rates.problems.families import _sampled_gap
 from verify_rates.solvers._engine import run
-from verify_rates.solvers._engine.batched_measures import rough_errors
+from verify_rates.solvers._engine.batched_measures import quick_errors, rough_errors
 
 pytestmark = pytest.mark.slow
 
@@ -80,6 +81,31 @@ def test_a_tuned_time_is_that_of_exact_errors_and_needs_no_costly_model(problem,
     tuned = answer.tuned
     assert shares[tuned.seed] == {1} and min(shares[e.seed]) == 1 / _sampled_gap.LEAST_SAVING
     assert vr.simulate(tuned).time_to()["simulated_steps"] == answer.time_to()["tuned_steps"]
+
+
+@pytest.mark.parametrize("storage", [np.asarray, sparse.csr_array])
+@pytest.mark.parametrize("scale", [1, 1e4])
+def test_quick_gaps_keep_three_digits_at_any_distance_and_scale(storage, scale):
+    generator = np.random.default_rng(0)
+    A = generator.normal(size=(5003, 40)) * (generator.random((5003, 40)) < 0.05)
+    A[:, :2] += scale * (generator.random((5003, 1)) < 0.3)  # their weights nearly cancel
+    y = np.sign(A[:, 2:].sum(axis=1) + A[:, 0] - A[:, 1] + generator.logistic(size=5003))
+    problem = get_problem("logistic", data=(storage(A), y), n=3, lam=0.01, batch=4)
+    moves = np.geomspace(1e-3, 1e3, 25)[:, None] * generator.normal(size=(25, 40))
+    moves[:, 1] = -moves[:, 0]
+    points = problem.constants.x_star + moves
+    exact = [problem.value(x) - problem.constants.f_star[0] for x in points]
+    assert problem._quick_gaps_at(points) == pytest.approx(exact, rel=1e-3, abs=0)
+
+
+def test_only_the_tuner_takes_float32(problem, monkeypatch):
+    exact = gaps(problem, is_rough=False)
+    with quick_errors():
+        quick = gaps(problem, is_rough=False)
+    assert quick == pytest.approx(exact, rel=1e-4) and quick != pytest.approx(exact, rel=1e-10)
+
+    monkeypatch.setattr(type(problem), "_quick_gaps_at", None)
+    assert vr.guarantee(vr.Experiment("sgd(lr=0.3)", problem, steps=60, seeds=2)).verdict == "passed"
 
 
 def test_the_tuners_limit_follows_the_engines_estimate():

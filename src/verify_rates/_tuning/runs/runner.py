@@ -45,7 +45,7 @@ from verify_rates._tuning.runs.seed_counts import FEWEST_RECORDS, affordable_see
 from verify_rates._work.process_pool import shared_out
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.result_cache import Kept
-from verify_rates.solvers._engine.batched_measures import rough_errors
+from verify_rates.solvers._engine.batched_measures import quick_errors, rough_errors
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._engine.preparation import make_plan
@@ -80,6 +80,7 @@ MAX_STABILITY_STEPS = 3000  # enough to show a growth of a quarter of a percent 
 STABILITY_LENGTHS = (375, 750, 1500, MAX_STABILITY_STEPS)
 STABILITY_FACTOR = 20  # that run is this many times as long as the run to the accuracy
 STABILITY_SEEDS = 4, 16  # the fewest and the most of that run, if two leave a doubt
+NOISY_RECORDS = 240  # of that run at most, if it is random
 STABILITY_SECONDS = 0.5  # for these seeds
 DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
 FRESH_SEED_OFFSET = 10**6  # is added to the seed for runs that confirm a finding
@@ -345,6 +346,8 @@ class Runner:
         for steps in lengths:
             # The bursts of a short run last a few rounds, and sparse records could miss them all.
             every = period if steps == lengths[0] and needed <= SEARCH_RECORDS * period else steps // SEARCH_RECORDS
+            if is_noisy:  # a mean over many records decides, so single bursts do not matter
+                every = max(every, period * math.ceil(steps / period / NOISY_RECORDS))
             run = Run(Choice(settings), gamma, steps, every, seeds=1, seed=self.seed)
             record = self._record_stability(task, run, eps if judges_error else math.inf)
             errors = record.values.mean(axis=0)
@@ -399,7 +402,8 @@ class Runner:
     def new_record(self, task: Task, run: Run) -> Record:
         """Simulate all seeds of the run.  Compiled seeds run in threads, and those of a PyTorch model in processes."""
         is_torch_model = getattr(task.problem, "runs_on_arrays", False)
-        if not is_torch_model or run.until is not None:  # seeds that stop together must share a process
+        shares_passes = self.options.get("engine") == "auto" and getattr(task.problem, "_seeds_in_a_pass", 0) > 1
+        if not is_torch_model or shares_passes or run.until is not None:  # seeds that stop together share a process
             return self._run_seeds(task, run, range(run.seeds))
 
         # These seeds do not depend on each other, so the first half may come from an earlier run.
@@ -425,7 +429,8 @@ class Runner:
     def _run_seeds(self, task: Task, run: Run, trials: Sequence[int]) -> Record:
         """Simulate the seeds with these numbers.  If a proximal step cannot be solved, the run counts as diverged."""
         try:
-            with rough_errors(allowed=run.seed == self.seed):  # fresh seeds, whose times are reported, have another
+            is_search = run.seed == self.seed  # fresh seeds, whose times are reported, have another
+            with rough_errors(allowed=is_search), quick_errors():
                 history = self._simulate_run(task, run, trials)
         except UsageError as refusal:
             if str(refusal) != NOT_SOLVED:
