@@ -152,6 +152,16 @@ def test_momentum_is_seen_in_the_steps(method):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("seed", range(4))
+def test_the_old_control_variates_of_sampled_workers_are_no_momentum(seed):
+    options = {"engine": "numpy", "sampled": 2}
+    plan = Plan(make_axes("1s", None, None), {"compute": "10ms", "size": "50MB"}, options, seed=seed)
+    task = Task(get_problem("quadratic(n=10)"), True, 0.01)
+    entrant = Entrant.of(read_entry("scaffold_sampled(H=2, p=0.2)"), task, plan)
+    assert not has_momentum(entrant, entrant.mildest)
+
+
+@pytest.mark.slow
 def test_a_schedule_is_run_to_its_end():
     problem = "quadratic(d=4, n=4, mu=0.05)"
     (point,) = points(runs("gd", problem, schedule="linear"))
@@ -192,6 +202,7 @@ def test_methods_tie_only_if_their_times_are_close(rival, is_beaten, ties):
     assert is_undecided(pair) == (not is_beaten and not ties)
 
 
+@pytest.mark.in_turns
 @pytest.mark.exhaustive(in_ci=["4"])
 @pytest.mark.parametrize("seed", range(6))
 def test_no_seed_lets_compression_win_against_latency(seed):
@@ -250,6 +261,7 @@ def test_a_run_with_rare_messages_lasts_a_round():
     assert min(point.tuned, point.predicted) >= 1
 
 
+@pytest.mark.in_turns
 @pytest.mark.exhaustive(in_ci=["block_topk(k=8, chunk=4096)-6.25"])
 @pytest.mark.parametrize(("compressor", "share"), [("block_topk(k=8, chunk=4096)", "6.25"), ("topk:0.1%", "0.781")])
 def test_a_share_that_the_dimension_raises_is_named(compressor, share):
@@ -260,6 +272,7 @@ def test_a_share_that_the_dimension_raises_is_named(compressor, share):
 # --- the answer ---
 
 
+@pytest.mark.in_turns
 @pytest.mark.slow
 def test_without_a_worst_case_the_answer_opens_with_the_winner():
     result = runs(["gd", "local_sgd(H=4)"], "quadratic(d=4)")

@@ -69,6 +69,10 @@ def has_momentum(entrant: Entrant, choice: Choice) -> bool:
     # Without local steps and delay, the probe is short.  These have `when_off`, and `mildest` has H = 1 and tau = 0.
     shortest = {setting.name: entrant.mildest[setting.name] for setting in entrant.entry.settings if setting.when_off}
     settings = _probe_settings(entrant, choice | shortest | _full_buffer(entrant))
+    # All workers take part, since the old gradient of one that is not drawn would look like momentum.
+    if "sample" in entrant.entry.operations and "p" in runner.method.hyper._fields:
+        options = {name: value for name, value in runner.options.items() if name != "sampled"}
+        runner, settings = replace(runner, options=options), {**settings, "p": 1.0}
     task = _impulse_task(entrant)
     try:
         early, late = (runner.displacement(task, settings, GAMMA, lags * runner.lag(settings)).mean() for lags in LAGS)
