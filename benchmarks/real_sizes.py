@@ -1,8 +1,8 @@
 """Whole jobs at the sizes of real benchmarks: python benchmarks/real_sizes.py [JOB ...] [--mushrooms FILE] [--docs]
 
 Each job is a sweep with its proofs, its tuning and its text, in a new process with nothing kept but compiled kernels.
-The first three also run as a plain NumPy script of their tuned runs.  The held-out jobs also run with version 1.8.0,
-which needs the repository's history.  All of them take about a quarter of an hour, and need Linux and 1.5 GB of disk.
+The first three also run as a plain NumPy script of their tuned runs.  The demo and the held-out jobs also run with
+version 1.8.0, which needs the repository's history.  All take about 45 minutes, and need Linux and 1.5 GB of disk.
 
 It fails if a job takes twice its aim, or more memory than twice its data plus 1 GB, if a verdict differs from that of
 1.8.0, or if a proved time has risen.
@@ -27,7 +27,7 @@ from page import origin, write_section
 
 
 class Job(NamedTuple):
-    """``data`` is the file that it reads.  The ``aim`` is in CPU seconds on a 2 GHz Xeon; held-out jobs have none."""
+    """``data`` is the file that it reads.  The ``aim`` is in CPU seconds on a 2 GHz Xeon, unless 1.8.0 sets it."""
 
     title: str
     data: str
@@ -44,12 +44,14 @@ JOBS = {
     "epsilon": Job("epsilon's shape, 40,000 rows", "epsilon.npz", 120),
     "mnist": Job("PyTorch: linear, MNIST's shape", "mnist.npz", 60),
     "digits": Job("PyTorch: a network on the digits", "", 60),
+    "demo": Job("the demo", ""),
     "ijcnn1": Job("ijcnn1's shape, 32 workers", "ijcnn1.npz"),
     "real-sim": Job("real-sim's shape, delays", "real-sim.libsvm"),
     "gisette": Job("gisette's shape by label, SCAFFOLD", "gisette.npz"),
 }
 BY_HAND = ("mushrooms", "w8a", "a9a")
-PATIENCE = 2  # a job is cut off after so many times its aim, and the release after so many times our seconds
+PATIENCE = 2  # a job fails at so many times its aim, and the release is cut off after so many times our seconds
+MOST_SECONDS = 900  # of any job
 SPARE_MEGABYTES = 1024
 
 HEADER = "| job | seconds | until the verdict | aim | beside it | MB | verdicts | tuned steps |\n" + "| --- " * 8 + "|"
@@ -141,11 +143,10 @@ def measure(name, release, folder):
     """Return the job's line of the table, and what is wrong with it."""
     job = JOBS[name]
     make_data(name, folder)
-    most_seconds = job.aim and PATIENCE * job.aim
-    today = run("real_jobs.py", [name], ROOT, folder, most_seconds)
+    today = run("real_jobs.py", [name], ROOT, folder, MOST_SECONDS)
     if "seconds" not in today:
         until_verdict = f"{today['until_verdict']:.0f}" if today else ""
-        cells = f"over {most_seconds} | {until_verdict} | {job.aim} | | | {name_verdicts(today)} | cut off"
+        cells = f"over {MOST_SECONDS} | {until_verdict} | {job.aim or ''} | | | {name_verdicts(today)} | cut off"
         return f"| {job.title} | {cells} |", ["it was cut off"]
 
     beside, faults = "", []
@@ -154,6 +155,8 @@ def measure(name, release, folder):
     elif job.aim is None:
         beside, faults = beside_release(name, today, release, folder)
 
+    if job.aim and today["seconds"] > PATIENCE * job.aim:
+        faults.append(f"it takes {today['seconds']:.0f} s")
     data_megabytes = (folder / job.data).stat().st_size / 2**20 if job.data else 0
     if today["megabytes"] > 2 * data_megabytes + SPARE_MEGABYTES:
         faults.append(f"it takes {today['megabytes']} MB")

@@ -61,6 +61,12 @@ def network():
     return on_model(lambda nn: nn.Sequential(nn.Linear(64, 32), nn.Tanh(), nn.Linear(32, 10)), pixels / 16, digit)
 
 
+def demo():
+    link = {"bandwidth": "10Gbit/s", "compute": "100ms", "size": "50MB"}
+    e = vr.Experiment("delayed_sgd", "logistic(data=a9a, lam=0.001, batch=4)", workers=4, network=link)
+    return vr.guarantee(e, over={"tau": [0, 4], "latency": "10ms:1s:5"})
+
+
 JOBS = {
     "mushrooms": mushrooms,
     "w8a": partial(on_file, "w8a"),
@@ -70,6 +76,7 @@ JOBS = {
     "epsilon": partial(on_table, "epsilon"),
     "mnist": linear_model,
     "digits": network,
+    "demo": demo,
     # These three were chosen before any job was profiled.
     "ijcnn1": lambda: sweep(
         "logistic(lam=1e-4, batch=8)", ["sgd", "ef_sgd(delta=0.25)", "fedavg(H=4)"], 32, data=table("ijcnn1")
@@ -102,7 +109,7 @@ def verdicts_of(checks):
 
 
 def tuned_runs_of(check):
-    runs = {"needed": check.time_to().get("tuned_steps")}
+    runs = {"needed": check._tuning.runs.steps}
     if tuned := check.tuned:
         runs |= {"hyper": dict(tuned.hyper), "steps": tuned.steps, "every": tuned.every, "seeds": tuned.seeds}
     return runs
@@ -117,7 +124,9 @@ def main(job):
     checks = JOBS[job]()
     tell(verdicts=verdicts_of(checks), until_verdict=time.process_time())
     print(checks)
-    tell(seconds=time.process_time(), tuned={name: tuned_runs_of(check) for name, check in checks.items()})
+    seconds = time.process_time()
+    # Settings that differ only in their latency share their runs.
+    tell(seconds=seconds, tuned={name.split(" latency")[0]: tuned_runs_of(check) for name, check in checks.items()})
 
 
 if __name__ == "__main__":
