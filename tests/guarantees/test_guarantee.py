@@ -109,7 +109,8 @@ def test_a_failed_assumption_is_named_and_no_bound_is_drawn(arguments, reason):
     history = run(steps=5, seeds=1, **arguments)
     assert reason in vr.guarantee(history).why
     axes = history.plot(Figure().subplots(), guarantee=True)
-    assert [line.get_label() for line in axes.lines] == ["function_gap"]
+    predicted = ["prediction of a quadratic model"] if reason == "diverges" else []  # it is no bound
+    assert [line.get_label() for line in axes.lines] == ["function_gap", *predicted]
     assert "No guarantee" in axes.get_title() and axes.get_xlabel() == "step"
 
 
