@@ -8,7 +8,7 @@ VENV := .venv
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 # uv is faster, and `make UV=` does without it.  It does not read pip's settings, so pip takes over if it fails.
-# The extras with PyTorch always take pip: its settings may choose a build for the CPU, and uv would fetch GBs of CUDA.
+# PyTorch always takes pip: its settings may choose a build for the CPU, and uv would fetch GBs of CUDA.
 UV ?= $(shell command -v uv)
 install = $(if $(UV),"$(UV)" pip install --quiet --python $(BIN)/python --constraint constraints.txt $(1) ||) $(PIP) $(1)
 PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3 python; do \
@@ -109,6 +109,9 @@ $(VENV)/bin/python:
 	@test -n "$(PYTHON)" || { echo "verify-rates needs Python 3.11 or newer; name it with make PYTHON=..." >&2; exit 2; }
 	$(PYTHON) -m venv $(VENV)
 
+$(BIN)/uv: | $(VENV)/bin/python
+	$(PIP) uv
+
 $(VENV)/.installed: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(call install,--editable . pytest)
 	touch $@
@@ -126,7 +129,8 @@ $(VENV)/.installed-docs: pyproject.toml constraints.txt | $(VENV)/bin/python
 	touch $@
 
 $(VENV)/.installed-dev: pyproject.toml constraints.txt | $(VENV)/bin/python
-	$(PIP) --editable ".[dev,docs]"
+	$(PIP) torch
+	$(call install,--editable ".[dev,docs]")
 	touch $@ $(VENV)/.installed $(VENV)/.installed-test $(VENV)/.installed-docs
 
 clean:
