@@ -7,7 +7,7 @@ the processor's cache.  Values and exact gradients agree with the problem's own 
 from __future__ import annotations
 
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING
@@ -21,6 +21,7 @@ ROWS_AT_ONCE = 512  # their margins at 64 points stay in the cache
 ENTRIES_A_COLUMN = 4  # of a block at least, since it also takes a pass over all columns
 SMALL_LOSS = 0.02  # below this mean, rounding 1 + exp(.) would cost digits
 SINGLE_ROWS_AT_ONCE, SINGLE_FACTORS = 2048, 16  # in float32, whose range holds the product of only a few factors
+MOST_KEPT = 2**26  # entries of data whose copy in float32 is kept; larger ones are converted in each pass
 MANY_ROWS = 256  # of one step, from which SciPy's products repay its overhead
 
 OfMargins = Callable[[np.ndarray, np.ndarray], np.ndarray]  # of the margins z = a'x and the targets y
@@ -47,15 +48,18 @@ class RowBlocks:
         blocks = self._rows_of_blocks(ROWS_AT_ONCE)
         return [(self._block(rows), self.y[rows, None], self.weights[rows]) for rows in blocks]
 
-    @cached_property
-    @np.errstate(over="ignore")
-    def _single_blocks(self) -> list[tuple[np.ndarray | csc_array, np.ndarray]]:
-        """The rows times -y in float32, and their weights."""
-        blocks = []
+    def _in_float32(self) -> Iterator[tuple[np.ndarray | csc_array, np.ndarray]]:
+        """Yield blocks of the rows times -y, with their weights."""
         for rows in self._rows_of_blocks(SINGLE_ROWS_AT_ONCE):
-            signed = (self._block(rows) * -self.y[rows, None]).astype(np.float32)
-            blocks.append((signed if isinstance(signed, np.ndarray) else signed.tocsc(), self.weights[rows]))
-        return blocks
+            block, signs = self._block(rows).astype(np.float32), -self.y[rows, None].astype(np.float32)
+            if isinstance(block, np.ndarray):
+                yield np.multiply(block, signs, out=block), self.weights[rows]
+            else:
+                yield (block * signs).tocsc(), self.weights[rows]
+
+    @cached_property
+    def _kept_in_float32(self) -> list[tuple[np.ndarray | csc_array, np.ndarray]]:
+        return list(self._in_float32())
 
     def mean_losses(self, points: np.ndarray, losses: OfMargins, *, is_logistic: bool) -> np.ndarray:
         """Return the weighted sum of the losses at each point."""
@@ -74,7 +78,7 @@ class RowBlocks:
         """Return that sum for the logistic loss, computed in float32.  It is not finite where float32 overflows."""
         columns = np.ascontiguousarray(points.T, np.float32)
         total = np.zeros(len(points))
-        for signed, weights in self._single_blocks:
+        for signed, weights in self._kept_in_float32 if self.A.size <= MOST_KEPT else self._in_float32():
             factors = signed @ columns
             np.exp(factors, out=factors)
             factors += 1

@@ -9,7 +9,7 @@ from verify_rates._experiment.runs import first_step
 from verify_rates._guarantees.run_budget import longest_tuned_run
 from verify_rates._tuning import prediction
 from verify_rates.problems import get_problem
-from verify_rates.problems.families import _sampled_gap
+from verify_rates.problems.families import _many_models, _sampled_gap
 from verify_rates.solvers._engine import run
 from verify_rates.solvers._engine.batched_measures import quick_errors, rough_errors
 
@@ -85,7 +85,8 @@ def test_a_tuned_time_is_that_of_exact_errors_and_needs_no_costly_model(problem,
 
 @pytest.mark.parametrize("storage", [np.asarray, sparse.csr_array])
 @pytest.mark.parametrize("scale", [1, 1e4])
-def test_quick_gaps_keep_three_digits_at_any_distance_and_scale(storage, scale):
+def test_quick_gaps_keep_three_digits_at_any_distance_and_scale(storage, scale, monkeypatch):
+    monkeypatch.setattr(_many_models, "MOST_KEPT", 100_000)  # dense rows are converted in each pass
     generator = np.random.default_rng(0)
     A = generator.normal(size=(5003, 40)) * (generator.random((5003, 40)) < 0.05)
     A[:, :2] += scale * (generator.random((5003, 1)) < 0.3)  # their weights nearly cancel
