@@ -85,6 +85,14 @@ def test_the_last_value_is_that_of_other_seeds_after_exactly_the_given_steps(mon
 
 
 @pytest.mark.slow
+def test_one_lucky_record_does_not_choose_a_learning_rate_that_is_far_too_large():
+    problem = "logistic(data=digits, held_out=0.25, lam=0.01, batch=8)"
+    budget = vr.Experiment("sgd", problem, workers=4, measure=ACCURACY, steps=300)
+    assert last_value(budget, lr=2.83, seeds=8) < 0.8  # the last records of two seeds would choose it
+    assert last_value(vr.guarantee(budget, prove=False).tuned) > 0.87
+
+
+@pytest.mark.slow
 def test_a_budget_tunes_the_declared_values_and_keeps_the_given_ones():
     budget = vr.Experiment("heavy_ball", "quadratic(mu=0.01)", steps=20, measure="loss", engine="numpy")
     free, given = (vr.guarantee(one, prove=False) for one in (budget, budget.replace(beta=0.1)))

@@ -19,6 +19,8 @@ from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.step_size_search import STALLED, guess_start, survey_step_sizes
 from verify_rates.errors import UsageError
 
+TRIAL_SECONDS = 0.2  # within this estimate, a trial of a step size gets more than the fewest seeds
+
 
 def loss_within_budget(entrant: Entrant) -> tuple[float, TargetRun]:
     """Return the loss after the budget's steps, and its run: at the given batch, with a tuned peak step size."""
@@ -42,7 +44,9 @@ def loss_within_budget(entrant: Entrant) -> tuple[float, TargetRun]:
 def tune_within_budget(entrant: Entrant, steps: int) -> tuple[Choice, float]:
     """Return the open values and the constant step size with the least loss after exactly so many steps."""
     choice = entrant.mildest | entrant.first_values_at(entrant.mildest)
-    runs = Schedules(entrant.runner, entrant.task, entrant.complete(choice))
+    affordable = entrant.runner.affordable_seeds(entrant.task, entrant.complete(choice), steps, TRIAL_SECONDS)
+    seeds = max(entrant.runner.training_seeds, min(affordable, entrant.runner.seeds))
+    runs = Schedules(replace(entrant.runner, training_seeds=seeds), entrant.task, entrant.complete(choice))
     guess = 2.0 ** round(math.log2(guess_start(entrant.runner, entrant.task, runs.settings).gamma))
 
     def error_at(log_factor: float) -> float:

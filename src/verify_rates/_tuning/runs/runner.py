@@ -99,6 +99,7 @@ class Run(NamedTuple):
     settings : the hyper-parameters but gamma, the compression ratio delta, and the batches of a gradient.
     steps, every : its length, which is also that of its schedule; and the steps between two records.
     until : it may stop once it has stayed at this error.
+    late_records : if set, it makes only so many records, which lie at its end.
     """
 
     settings: Choice
@@ -109,6 +110,13 @@ class Run(NamedTuple):
     seed: int
     until: float | None = None
     schedule: str = CONSTANT
+    late_records: int = 0
+
+    @property
+    def records(self) -> int | range:
+        """The argument ``every`` of ``simulate``."""
+        first = self.steps - (self.late_records - 1) * self.every
+        return range(first, self.steps, self.every) if self.late_records else self.every
 
     @property
     def gammas(self) -> float | list[float]:
@@ -589,7 +597,7 @@ class Runner:
         if self.take == "average_iterate":
             return _measure_averaged_iterate(call_simulate, run.steps, run.every)
         until = None if run.until is None else as_error(self.measure, run.until)  # an accuracy again
-        return call_simulate(steps=run.steps, every=run.every, until=until)
+        return call_simulate(steps=run.steps, every=run.records, until=until)
 
     def _simulate_with_fallback(self, problem: Oracle, hyper: Mapping[str, object], **options: object) -> History:
         """Call ``simulate``.  Once Numba has failed to compile the method, all its runs use NumPy."""

@@ -22,6 +22,7 @@ import numpy as np
 
 from verify_rates._pricing.settings import Choice, Settings
 from verify_rates._support.line_search import climbed
+from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.curves import resample_seeds, round_up_to_rounds
 from verify_rates._tuning.runs.runner import DECIMALS, FRESH_SEED_OFFSET, MAX_STEPS, Convergence, Run, Runner
@@ -29,6 +30,7 @@ from verify_rates._tuning.runs.step_size_search import LUCKY, MAX_HALVINGS, PATI
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED
 
 RECORDS = 16  # errors that a run with fresh seeds records
+LATE_RECORDS, LATE_SHARE = 8, 0.1  # of a noisy search at a constant step size, and the share of its steps with these
 LENGTH_RATIO = 1.5  # ratio of the two lengths that fresh seeds measure
 HOPELESS = 20_000  # steps after which an error that has stopped falling is given up
 # An estimate may lie outside the two lengths by this multiple of their logarithmic distance.
@@ -60,12 +62,21 @@ class Schedules:
         every = self.round_up(steps / RECORDS) if fresh or "topology" in runner.options else steps
         seeds = runner.count_seeds(self.task, self.settings, steps=1, fresh=fresh)  # as many for every length
         seed = runner.seed + FRESH_SEED_OFFSET if fresh else runner.seed
-        return Run(Choice(self.settings), gamma, steps, every, seeds, seed, schedule=runner.schedule)
+        run = Run(Choice(self.settings), gamma, steps, every, seeds, seed, schedule=runner.schedule)
+        if every < steps or fresh or runner.schedule != CONSTANT or not runner.is_random(self.task, self.settings):
+            return run
+        # At a constant step size that is far too long, the error jumps about, and one record can be lucky.
+        every = self.round_up(LATE_SHARE * steps / LATE_RECORDS)
+        return run._replace(every=every, late_records=min(LATE_RECORDS, 1 + int(LATE_SHARE * steps) // every))
 
     def final_errors(self, gamma: float, steps: int, fresh: bool) -> np.ndarray:
-        """Return the last error of each seed; inf where it diverges.  After 0 steps it is the first error."""
-        record = self.runner.record(self.task, self.plan_run(gamma, max(steps, 1), fresh))
-        last = record.values[:, -1 if steps else 0]
+        """Return each seed's last error, or the mean of its late ones; inf where it diverges.
+
+        After 0 steps it is the first error.
+        """
+        run = self.plan_run(gamma, max(steps, 1), fresh)
+        record = self.runner.record(self.task, run)
+        last = record.values[:, -max(1, run.late_records) :].mean(axis=1) if steps else record.values[:, 0]
         scale = abs(record.values[0, 0])
         if self.task.is_training:  # the first loss may be 0, which would leave no room
             scale = max(scale, 1)
