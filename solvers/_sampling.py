@@ -26,6 +26,7 @@ SAMPLING_WORDS = frozenset({"sample", "each"})
 OTHER_AVERAGES = frozenset(
     {"mean_sent", "gathered", "group_mean", "low_rank_mean", "total", "tree_mean", "factor_mean"}
 )
+WITH_SAMPLING = {"scaffold": "scaffold_sampled", "ef21": "ef21_pp", "scaffnew": "tamuna"}  # published variants
 LINEAR = ("add", "sub", "mul", "truediv", "neg")
 PROBABILITY_RTOL = 1e-12  # a double that is this near to m/n stands for it
 
@@ -81,9 +82,11 @@ def _check_probabilities(method: Method, hyper: Hyper, share: Fraction) -> None:
             if graph.reads[place] & schedules:
                 raise UsageError(f"with sampled, the probability of {node.op} is constant; it cannot have a schedule.")
             if not math.isclose(numbers[place], share, rel_tol=PROBABILITY_RTOL):
+                names = [name for name in graph.reads[place] if getattr(hyper, name, None) == numbers[place]]
+                how = f", with {names[0]}={share}" if len(names) == 1 else ""
                 raise UsageError(
                     f"sampled draws the share {share} of the workers, but {method.name} calls {node.op} with the "
-                    f"probability {float(numbers[place]):g}; make it {share}."
+                    f"probability {float(numbers[place]):g}; make it {share}{how}."
                 )
 
 
@@ -99,9 +102,11 @@ def _check_means(method: Method, hyper: Hyper, words: set[str]) -> None:
         alike = _alike(graph)
         for name, result in zip(method.kinds, graph.results, strict=False):
             if not alike[result]:
+                variant = WITH_SAMPLING.get(method.name) if method.program.ours else None
+                advice = "write vr.sample(w, v, p) for what only the drawn ones change or send"
                 raise Unsupported(
                     f"sampled workers: {method.name} keeps {name} on every worker, also on those not drawn; "
-                    "write vr.sample(w, v, p) for what only the drawn ones change or send"
+                    + (f"take {variant}, whose p is the share of sampled workers" if variant else advice)
                 )
 
 

@@ -84,3 +84,8 @@ def _worth_tuning(method: Method, hyper: Hyper, names: list[str]) -> list[str]:
             if draws(node.op):
                 probabilities.update(*(graph.reads[arg] for arg in node.args if not graph.is_vector(arg)))
     return [name for name in names if name in read - probabilities]
+
+
+def follows_sample(method: Method, name: str) -> bool:
+    """Whether it is a chance to take part, as FedAvg's p is.  At its default, ``sampled`` alone decides that."""
+    return method.usual.get(name) == "sampled/n"

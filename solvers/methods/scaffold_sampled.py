@@ -25,6 +25,7 @@ class Hyper(NamedTuple):
     start=("x", "y"),
     rounds=lambda h: h.H,
     paper="karimireddy_2020",
+    title="Sampled SCAFFOLD",
     tuned={"alpha": "server learning rate"},
     fixed=("p",),
 )

@@ -126,3 +126,23 @@ def test_an_interval_covers_the_mean_of_many_seeds(many_ends, measure, seeds):
     low, high = np.array([interval_of_last_mean(measure, sample) for sample in samples]).T
     coverage = np.mean((low <= ends.mean()) & (ends.mean() <= high))
     assert 0.95 - 4 * math.sqrt(0.95 * 0.05 / draws) < coverage < 0.99
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("methods", "network", "title", "costs"),
+    [
+        (["sgd", "local_sgd(H=10)"], None, "rounds spent", ["20", "2"]),
+        (["sgd", "ef_sgd(compressor=topk:1)"], None, "bits spent", ["2560", "680"]),
+        (["sgd", "local_sgd(H=10)"], {"latency": "1s", "compute": "1s", "size": 1}, "seconds spent", ["40", "22"]),
+        (["sgd", "sgd_momentum(beta=0.5)"], None, "spent", []),
+    ],
+)
+def test_last_values_stand_beside_what_their_steps_have_cost(methods, network, title, costs):
+    e = vr.Experiment("sgd", "quadratic(n=2, d=4)", {"lr": 0.1}, steps=20, measure="loss", network=network)
+    answers = vr.guarantee(e, over={"method": methods}, prove=False)
+    words = [line.split() for line in str(answers).splitlines() if line.startswith("  ")]
+    rows = [row[-1] for row in words if row[0] in methods]
+    assert (title in str(answers)) == ("spent" in answers.latex()) == bool(costs)
+    assert ("of these steps" in answers.caption(of="latex")) == bool(costs)
+    assert not costs or rows == costs

@@ -58,10 +58,24 @@ def test_a_given_rate_that_diverges_says_so_among_tuned_runs():
     assert "no tuned time, since at the given learning rate, the run diverges." in words(answers)
 
 
-@pytest.mark.parametrize(("sampled", "is_named"), [(None, False), (1, True)])
-def test_a_default_is_unusual_only_if_its_number_differs(sampled, is_named):
+@pytest.mark.parametrize("sampled", [None, 1])
+def test_sampled_workers_make_fedavgs_default_no_caveat(sampled):
     e = PLAIN.replace(method="fedavg(H=2, alpha=1, lr=0.5)", sampled=sampled)
-    assert ("sampled/n is usual" in words(vr.guarantee(e, over={"seed": [0]}, prove=False))) == is_named
+    answers = vr.guarantee(e, over={"seed": [0]}, prove=False)
+    assert "p = 1" not in words(answers) + answers.caption(of="setup")
+    if sampled:  # the runs are those with the right p
+        share = sampled / e._problem.n
+        default, given = (vr.simulate(e.replace(steps=8, **p)).final["x"] for p in ({}, {"p": share}))
+        assert default == pytest.approx(given)
+
+
+def test_a_refusal_of_sampled_workers_leads_to_a_call_that_works():
+    e = PLAIN.replace(method="scaffold(H=2, lr=0.1)", problem="quadratic(n=4)", sampled=1, steps=4)
+    with pytest.raises(vr.Unsupported, match="take scaffold_sampled"):
+        vr.simulate(e)
+    with pytest.raises(vr.UsageError, match=r"with p=1/4\."):
+        vr.simulate(e.replace(method="scaffold_sampled(H=2, lr=0.1)"))
+    assert vr.simulate(e.replace(method="scaffold_sampled(H=2, lr=0.1, p=1/4)")).settings["hyper"]["p"] == 0.25
 
 
 def test_an_option_that_is_varied_without_effect_is_named():

@@ -68,8 +68,9 @@ def make_runs(answer: Guarantee, record: Record, drawn: Drawn) -> History:
     else:
         steps = int(answer.history.steps[-1])
         history = repeated(setup, steps=steps, measure=drawn.measure, every=_record_spacing(steps, period))
-    is_standard = drawn.measure in setup_of(history).standard  # a user's own measure is not known by its name
-    return with_early_records(history, drawn.measure, period) if is_standard else history
+    # A user's own measure is not known by its name.
+    is_ours = drawn.measure in setup_of(history).standard or rises(drawn.measure)
+    return with_early_records(history, drawn.measure, period) if is_ours else history
 
 
 def _tuned_experiment(answer: Guarantee, record: Record, drawn: Drawn, period: int) -> Experiment:

@@ -18,11 +18,11 @@ from verify_rates._guarantees.sweep.names import (
     name_place,
     prose_names,
 )
-from verify_rates._guarantees.sweep.overview import BIT_UNITS, count_thousands
+from verify_rates._guarantees.sweep.overview import BIT_UNITS, count_thousands, scale_budget
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.remarks import name_of_rival
-from verify_rates._guarantees.sweep.standings import LAST, group_by_place, list_leaders, units_to_print
+from verify_rates._guarantees.sweep.standings import LAST, group_by_place, list_leaders, unit_of_budget, units_to_print
 from verify_rates.theory._typeset.result_table import (
     MISSING,
     Cell,
@@ -66,6 +66,7 @@ def typeset_settings(answers: Guarantees, labels: Labels) -> Latex:
     names, formulas = prose_names(records, labels), list_formulas(records, labels)
     if records[0].leads_with_last:
         sections = [_tabulate_last_values(records, measure, names) for measure in list_last_measures(records)]
+        sections += [_tabulate_budget(records, unit, names)] if (unit := unit_of_budget(records)) else []
     else:
         sections = list(_tabulate_costs(records, names))
     with_formulas = [one._replace(rows=[row._replace(formulas=formulas) for row in one.rows]) for one in sections]
@@ -73,12 +74,27 @@ def typeset_settings(answers: Guarantees, labels: Labels) -> Latex:
 
 
 def _tabulate_last_values(records: Sequence[Record], measure: str, names: Mapping[str, str]) -> Section:
-    """Each task has a column."""
-    races = list(group_by_place([record for record in records if measure in record.last]).values())
-    columns = [{name_of_rival(record): _cell_of_last_value(record, measure, race) for record in race} for race in races]
+    recorded = [record for record in records if measure in record.last]
+    cells = {
+        record.setting.name: _cell_of_last_value(record, measure, race)
+        for race in group_by_place(recorded).values()
+        for record in race
+    }
+    return _by_place(name_last_value(measure), cells, records, names)
+
+
+def _tabulate_budget(records: Sequence[Record], unit: str, names: Mapping[str, str]) -> Section:
+    name, costs = scale_budget(records, unit)
+    cells = {setting: Cell(format_entry(cost, is_count=unit == "rounds")) for setting, cost in costs.items()}
+    return _by_place(f"{name} spent", cells, records, names)
+
+
+def _by_place(title: str, cells: Mapping[str, Cell], records: Sequence[Record], names: Mapping[str, str]) -> Section:
+    """Each task and network has a column.  The ``cells`` are given by the names of their settings."""
+    races = list(group_by_place([record for record in records if record.setting.name in cells]).values())
+    columns = [{name_of_rival(record): cells[record.setting.name] for record in race} for race in races]
     rows = [Row(name, [column.get(typed, Cell("")) for column in columns]) for typed, name in names.items()]
     header = [name_place(race[0], records) for race in races]
-    title = name_last_value(measure)
     return Section(title, header, rows) if any(header) else Section("", [[title]], rows)
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Mapping, Sequence
+from itertools import chain
 from typing import NamedTuple
 
 from verify_rates._experiment.costs import format_count
@@ -29,6 +30,7 @@ from verify_rates._guarantees.sweep.standings import (
     Standing,
     case_of,
     find_standings,
+    unit_of_budget,
     units_of_costs,
     units_to_print,
 )
@@ -61,9 +63,10 @@ class _Block(NamedTuple):
 def make_overview(records: Sequence[Record]) -> Overview:
     across = _choose_across(records[0])
     standings = {unit: find_standings(records, unit) for unit in units_to_print(records)}
+    of_runs: Iterator[_Block]
     if LAST in standings:
         title = f"The {name_last_measures(records)} after {name_budget(records)}:"
-        of_runs = _blocks_of_last_values(records, standings[LAST])
+        of_runs = chain(_blocks_of_last_values(records, standings[LAST]), _block_of_budget(records))
     else:
         title, of_runs = f"To {name_goal(records)}:", _blocks_of_runs(records, standings)
     blocks = [*of_runs, *_blocks_of_bounds(records, list(standings))]
@@ -140,6 +143,21 @@ def _blocks_of_last_values(records: Sequence[Record], standings: Mapping[str, St
         yield _Block(name_last_value(measure), means)
         if any(intervals.values()):
             yield _Block("interval", intervals)
+
+
+def _block_of_budget(records: Sequence[Record]) -> Iterator[_Block]:
+    """Equal values after equal steps would hide that one method has communicated far less."""
+    if unit := unit_of_budget(records):
+        name, costs = scale_budget(records, unit)
+        yield _Block(f"{name} spent", {setting: _write(cost, unit) for setting, cost in costs.items()})
+
+
+def scale_budget(records: Sequence[Record], unit: str) -> tuple[str, dict[str, float]]:
+    """Return the unit's printed name, and in it the cost of each setting's steps."""
+    costs = {record.setting.name: record.spent.of(unit) for record in records if record.spent}
+    thousands = count_thousands(list(costs.values())) if unit == "bits" else 0
+    name = BIT_UNITS[thousands] if unit == "bits" else unit
+    return name, {setting: cost / 1000**thousands for setting, cost in costs.items()}
 
 
 def _write_runs(record: Record, unit: str, scale: int) -> str:

@@ -120,6 +120,7 @@ class Record:
     network : phrases on all that the seconds assume, but for what the sweep varies; none without a network.
     tuned : None if no tuning was asked for.
     last : the values after the steps that the user has given, by their measures.
+    spent : what these steps cost; None without them.
     leads_with_last : whether the outputs show these values in place of the costs to the target.
     """
 
@@ -140,6 +141,7 @@ class Record:
     tuned: Tuned | None
     caveats: Sequence[Caveat]
     last: Mapping[str, LastValue]
+    spent: Cost | None
     leads_with_last: bool
 
     @property

@@ -36,7 +36,7 @@ def _make_record(answers: Guarantees, name: str, compared_measure: str, *, leads
     meter = Meter(timing.answer.history, timing.clock)
     given = {key: value for key, value in experiment._given_hyper.items() if key not in experiment._chosen}
     tuned = _record_tuned_runs(timing, meter, list(given))
-    task = Task.of(experiment)
+    task, last = Task.of(experiment), find_last_values(answer, experiment, tuned)
     return Record(
         setting=setting,
         task=replace(task, data=setting.typed("data")) if "data" in setting.named else task,
@@ -54,7 +54,8 @@ def _make_record(answers: Guarantees, name: str, compared_measure: str, *, leads
         checked=_record_checked_runs(timing, meter),
         tuned=tuned,
         caveats=find_caveats(answer, setting, timing, tuned, leads_with_last=leads_with_last),
-        last=find_last_values(answer, experiment, tuned),
+        last=last,
+        spent=meter.cost(next(iter(last.values())).steps) if last else None,
         leads_with_last=leads_with_last,
     )
 

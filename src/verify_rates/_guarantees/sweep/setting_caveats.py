@@ -31,7 +31,7 @@ from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._support.lists import join_with_and
 from verify_rates.problems._gradient_accumulation import is_noisy
-from verify_rates.solvers._hyper.open_values import declaring_line, open_values, undeclared_values
+from verify_rates.solvers._hyper.open_values import declaring_line, follows_sample, open_values, undeclared_values
 
 KNOWN_MINIMUM = 1e-6  # a narrower interval around f* counts as its value
 SAME_COMPUTE = Caveat(
@@ -158,7 +158,7 @@ def _find_in_values(answer: Guarantee, setting: Setting, tuned: Tuned | None) ->
     may_matter = {*undeclared, *open_values(method, hyper, given)}
     untuned = []
     for name, default in method.hyper._field_defaults.items():
-        if name in (*given, *chosen) or values[name] != default:
+        if name in (*given, *chosen) or values[name] != default or follows_sample(method, name):
             continue
         usual, is_count = method.usual.get(name, default), name not in method._real_names
         if usual_number(setting.experiment, usual) != default and not is_idle:

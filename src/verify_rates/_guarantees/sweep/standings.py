@@ -72,6 +72,15 @@ def units_to_print(records: Sequence[Record]) -> Sequence[str]:
     return [unit for unit in units_of(records) if unit != "steps" or any(one.has_local_steps for one in records)]
 
 
+def unit_of_budget(records: Sequence[Record]) -> str:
+    """Return the unit in which the given steps cost these settings different amounts; nothing if they cost the same."""
+    for unit in units_of_costs(records):
+        costs = {record.spent.of(unit) if record.spent else math.nan for record in records}
+        if len(costs) > 1 and unit != "steps" and all(map(math.isfinite, costs)):
+            return unit
+    return ""
+
+
 def case_of(record: Record) -> Place:
     """Return what the rivals of one race share.  Several methods are compared on each graph, and not across them."""
     setting = record.setting

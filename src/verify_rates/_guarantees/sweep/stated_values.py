@@ -9,7 +9,7 @@ from verify_rates._guarantees.sweep.record import Record, Values
 from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
 from verify_rates._guarantees.sweep.task import list_shared_details
 from verify_rates._support.lists import join_with_and
-from verify_rates.solvers._hyper.open_values import title_of
+from verify_rates.solvers._hyper.open_values import follows_sample, title_of
 from verify_rates.theory._typeset.captions import equation
 
 
@@ -72,7 +72,7 @@ def _list_fixed_values(record: Record) -> Iterator[str]:
     """A schedule stays the formula that was typed.  A default that only switches a part of the step off is left out."""
     chosen, method = record.tuned.chosen if record.tuned else (), record.setting.experiment._method
     for name, value in _values_of_runs(record).items():
-        is_off = value == 0 or (value == 1 and name not in method._real_names)
+        is_off = value == 0 or (value == 1 and name not in method._real_names) or follows_sample(method, name)
         if name == "warm" and is_off and name not in record.given:  # readers may assume a warm one
             yield "a cold start"
         elif name not in chosen and (name in record.given or not is_off):

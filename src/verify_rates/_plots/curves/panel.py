@@ -24,6 +24,7 @@ STRETCHES = 60  # of an axis; a smoothed curve has one point in each
 BAND_ALPHA = 0.15  # several bands may lie over each other
 WIDE = 8  # an axis is logarithmic if its curves differ in length by more than this factor
 START_DECADES = 0.5  # the room between 0 and the first power of ten
+START_SHARE = 1 / 4  # of the other decades at least, so that the label 0 has room on a long axis
 HIGHEST = 10  # multiple of the first error at which a panel ends
 
 
@@ -120,7 +121,8 @@ def _smoothed(curves: np.ndarray, ends: tuple[float, float], scale: str) -> np.n
 
 def _scale_from_zero(axes: Axes, first_cost: float) -> None:
     decade = 10 ** math.floor(math.log10(first_cost))
-    axes.set_xscale("symlog", linthresh=decade, linscale=START_DECADES)
+    decades = math.log10(max(axes.get_xlim()[1] / decade, 1))
+    axes.set_xscale("symlog", linthresh=decade, linscale=max(START_DECADES, START_SHARE * decades))
     axes.set_xlim(left=0)
     locator = mpl.ticker.SymmetricalLogLocator(linthresh=decade, base=10)
     locator.set_params(numticks=8)

@@ -226,8 +226,9 @@ def _draw_runs(axes: Axes, panel: _Panel, scale: str | None, *, is_last: bool) -
     curves = [_make_curve(one, panel.unit) for one in panel.rivals]
     scale = scale or ("symlog" if differ_widely(curves) else "linear")
     lines = draw_curves(axes, curves, target, scale=scale, looks=panel.looks)
-    for series, curve, line in zip(panel.rivals, curves, lines, strict=True):
-        if (curve.high > curve.low).any():  # noise would turn dashes into dots
+    is_noisy = any((curve.high > curve.low).any() for curve in curves)
+    for series, line in zip(panel.rivals, lines, strict=True):
+        if is_noisy:  # noise would turn dashes into dots, and a single dashed line would seem to mean something
             line.set_linestyle("-")
         if target and math.isfinite(cost := _cost_of_arrival(series, panel.unit)):
             axes.scatter(cost, target, RING_AREA, facecolors="white", edgecolors=line.get_color(), zorder=3)
