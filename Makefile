@@ -128,9 +128,11 @@ $(VENV)/.installed-docs: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(call install,--editable ".[docs]")
 	touch $@
 
+# A comma would end the argument of `call`.
+DEV_EXTRAS := dev,docs
 $(VENV)/.installed-dev: pyproject.toml constraints.txt | $(VENV)/bin/python
 	$(PIP) torch
-	$(call install,--editable ".[dev,docs]")
+	$(call install,--editable ".[$(DEV_EXTRAS)]")
 	touch $@ $(VENV)/.installed $(VENV)/.installed-test $(VENV)/.installed-docs
 
 clean:
