@@ -62,7 +62,7 @@ Times are CPU seconds of a whole sweep on one core, with its imports, data, proo
 Only compiled kernels are at hand. The aims are for a 2 GHz Xeon. A shape has synthetic data.
 The methods are `sgd`, `local_sgd(H=8)` and `dd_ef_sgd(tau=2, delta=0.1)`; on mushrooms, FedAvg, SCAFFOLD and Scaffnew.
 The NumPy scripts only repeat the tuned runs, and are told their values.
-The last three jobs have other methods, and are held out.
+The demo has other methods, and so have the last three jobs, which are held out.
 
 {table}
 """
