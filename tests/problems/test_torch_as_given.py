@@ -451,9 +451,12 @@ def test_only_a_small_pass_takes_several_batches(width, most):
     module[0].register_forward_hook(lambda *call: call[-1] + torch.empty(len(call[-1]), width).numel() * 0)
     seen = rows_of_passes(module)
     problem = vr.torch_problem(module, cross_entropy, [samples(20)], batch=2, held_out=samples(32))
+    in_trials = len(seen)
+    accumulated(problem, 16).grads(problem.start, np.random.default_rng(0).spawn(1))
+    assert max(seen[in_trials:]) == most
     vr.simulate("gd", accumulated(problem, 16), {"gamma": 0.1}, steps=1)
     problem.grads(problem.start)
-    assert max(seen) == most
+    assert max(seen) == (32 if most > 2 else 2)  # a small model reads all held-out samples at once
 
 
 def rarely_ignored():
