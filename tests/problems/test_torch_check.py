@@ -136,6 +136,7 @@ def test_without_a_fault_the_demanding_model_passes():
 @pytest.mark.parametrize("fault", FAULTS)
 def test_a_planted_fault_is_caught(fault, monkeypatch):
     says, (owner, name, wrong) = FAULTS[fault]
+    monkeypatch.setattr(trial, "MOST_CAPACITY", trial.MOST_BATCHES)  # so that these few samples take several passes
     monkeypatch.setattr(owner, name, lambda *arguments, **named: wrong(*arguments, *named.values()))
     with pytest.raises(vr.UsageError, match=says):
         demanding()
