@@ -81,9 +81,9 @@ def _one_pass(model: Model, clients: Sequence[Samples], points: np.ndarray, rows
 
     losses = torch.vmap(loss_of)(weights, *batches)
     gradients = torch.autograd.grad(losses.sum(), list(weights.values()), materialize_grads=True)
-    found = np.hstack([gradient.reshape(len(losses), -1).numpy() for gradient in gradients])
-    found[~losses.isfinite().numpy().ravel()] = math.nan
-    return found.reshape(points.shape)
+    flat_gradients = np.hstack([gradient.reshape(len(losses), -1).numpy() for gradient in gradients])
+    flat_gradients[~losses.isfinite().numpy().ravel()] = math.nan
+    return flat_gradients.reshape(points.shape)
 
 
 def stacked_losses(model: Model, samples: Samples, points: np.ndarray) -> np.ndarray:
@@ -96,7 +96,7 @@ def stacked_losses(model: Model, samples: Samples, points: np.ndarray) -> np.nda
             weights = _stacked_weights(model, points[group])
             counted = [(*_losses_on(model, samples, rows, weights), weight) for rows, weight in passes]
             shares = np.array([count * weight for _, count, weight in counted])
-            losses[group] = np.average([found for found, count, _ in counted if count], 0, shares[shares > 0])
+            losses[group] = np.average([means for means, count, _ in counted if count], 0, shares[shares > 0])
     return losses
 
 
@@ -149,14 +149,14 @@ def _agrees_with_loop(model: Model, clients: Sequence[Samples]) -> bool:
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("error")  # such as that of an operation which vmap runs in a loop
-            found = _one_pass(model, clients, points, rows)
+            stacked = _one_pass(model, clients, points, rows)
     except Exception:  # a user's module may fail in any way under vmap
-        found = np.full_like(points, math.nan)
+        stacked = np.full_like(points, math.nan)
     expected = np.empty_like(points)
     for seed, samples in enumerate(clients):
         model.load(points[seed])
         model.drawn_gradient(samples, np.random.default_rng(seed), 1, expected[seed])
-    return bool(np.isfinite(found).all()) and agree(model, found, expected)
+    return bool(np.isfinite(stacked).all()) and agree(model, stacked, expected)
 
 
 def may_stack_losses(model: Model, samples: Samples) -> bool:
@@ -167,9 +167,9 @@ def may_stack_losses(model: Model, samples: Samples) -> bool:
     model.load(np.full_like(points[0], math.nan))  # as for the gradients
     with warnings.catch_warnings():
         warnings.simplefilter("error")
-        found = stacked_losses(model, samples, points)
+        stacked = stacked_losses(model, samples, points)
     expected = []
     for point in points:
         model.load(point)
         expected.append(model.training_loss(samples))
-    return bool(np.isfinite(found).all()) and agree(model, found, np.array(expected))
+    return bool(np.isfinite(stacked).all()) and agree(model, stacked, np.array(expected))

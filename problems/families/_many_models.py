@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 ROWS_AT_ONCE = 512  # their margins at 64 points stay in the cache
 ENTRIES_A_COLUMN = 4  # of a block at least, since it also takes a pass over all columns
 SMALL_LOSS = 0.02  # below this mean, rounding 1 + exp(.) would cost digits
-SINGLE_ROWS_AT_ONCE, SINGLE_FACTORS = 2048, 16  # in float32, whose range holds the product of only a few factors
+FLOAT32_ROWS_AT_ONCE, FLOAT32_FACTORS = 2048, 16  # its range holds the product of only a few factors
 MOST_KEPT = 2**26  # entries of data whose copy in float32 is kept; larger ones are converted in each pass
 MANY_ROWS = 256  # of one step, from which SciPy's products repay its overhead
 
@@ -50,7 +50,7 @@ class RowBlocks:
 
     def _in_float32(self) -> Iterator[tuple[np.ndarray | csc_array, np.ndarray]]:
         """Yield blocks of the rows times -y, with their weights."""
-        for rows in self._rows_of_blocks(SINGLE_ROWS_AT_ONCE):
+        for rows in self._rows_of_blocks(FLOAT32_ROWS_AT_ONCE):
             block, signs = self._block(rows).astype(np.float32), -self.y[rows, None].astype(np.float32)
             if isinstance(block, np.ndarray):
                 yield np.multiply(block, signs, out=block), self.weights[rows]
@@ -74,7 +74,7 @@ class RowBlocks:
         return sums.sum(axis=1)
 
     @np.errstate(all="ignore")
-    def single_logistic_losses(self, points: np.ndarray) -> np.ndarray:
+    def float32_logistic_losses(self, points: np.ndarray) -> np.ndarray:
         """Return that sum for the logistic loss, computed in float32.  It is not finite where float32 overflows."""
         columns = np.ascontiguousarray(points.T, np.float32)
         total = np.zeros(len(points))
@@ -82,10 +82,10 @@ class RowBlocks:
             factors = signed @ columns
             np.exp(factors, out=factors)
             factors += 1
-            if len(weights) % SINGLE_FACTORS or (weights != weights[0]).any():
+            if len(weights) % FLOAT32_FACTORS or (weights != weights[0]).any():
                 total += weights @ np.log(factors)
             else:
-                products = factors.reshape(SINGLE_FACTORS, -1, len(points)).prod(axis=0)
+                products = factors.reshape(FLOAT32_FACTORS, -1, len(points)).prod(axis=0)
                 total += weights[0] * np.log(products).sum(axis=0, dtype=float)
         return total
 
