@@ -116,6 +116,12 @@ def quick_errors() -> Iterator[None]:
         _may_be_quick.reset(token)
 
 
+def may_have_rough_errors(problem: object) -> bool:
+    """Whether a search on this problem may read only a part of its samples."""
+    is_linear_with_batches = getattr(problem, "_draws_rows", False)
+    return bool(getattr(problem, "_sampled_losses" if is_linear_with_batches else "_subsets", None))
+
+
 def with_cheaper_errors(plan: Plan) -> Plan:
     """Return the plan with rough or quick errors, if they are allowed.  Beside exact gradients they save nothing."""
     sample_loss = getattr(plan.problem, "_with_sampled_loss", None)  # of a PyTorch model

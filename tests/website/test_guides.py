@@ -78,6 +78,7 @@ def run_tool(arguments):
     if arguments[0] == "new":  # a page may offer several templates under one name
         Path(arguments[-1]).unlink(missing_ok=True)
     done = CliRunner().invoke(main, arguments, catch_exceptions=False)
+    print(done.output)  # `pytest -rP` then shows all that a page should show
     has_fault = any(word.startswith("examples/") for word in arguments)
     assert done.exit_code in ANSWERED or (has_fault and done.exit_code == REFUTED), done.output
 

@@ -1,5 +1,7 @@
 """On large data, a search estimates its gaps from a sample, and tuned times take float32.  Checked runs do neither."""
 
+from types import SimpleNamespace
+
 import numpy as np
 import pytest
 from scipy import sparse
@@ -8,6 +10,8 @@ import verify_rates as vr
 from verify_rates._experiment.runs import first_step
 from verify_rates._guarantees.run_budget import longest_tuned_run
 from verify_rates._tuning import prediction
+from verify_rates._tuning.runs.remarks import explain_shortfall
+from verify_rates._tuning.runs.step_size_search import Ending
 from verify_rates.problems import get_problem
 from verify_rates.problems.families import _many_models, _sampled_gap
 from verify_rates.solvers._engine import run
@@ -64,6 +68,14 @@ def test_compiled_code_gives_the_same_estimates(problem):
     with rough_errors():
         compiled = vr.simulate("sgd(lr=0.3)", problem, steps=60, every=3, seeds=2, engine="numba")
     assert compiled.values["function_gap"] == pytest.approx(gaps(problem, is_rough=True))
+
+
+@pytest.mark.parametrize(("options", "error"), [({}, "about 25 %"), ({"rows": 500}, "25 %"), ({"batch": None}, "25 %")])
+def test_the_error_of_runs_that_miss_their_target_is_called_an_estimate(options, error):
+    task = SimpleNamespace(problem=problem_of(**options), is_accuracy=False, is_training=False)
+    tuned = SimpleNamespace(ending=Ending.FLOOR, convergence=SimpleNamespace(relative_error=0.25))
+    reason = explain_shortfall(SimpleNamespace(task=task), tuned, has_given_rate=True)
+    assert reason == f"at the given learning rate, the error stays at {error} of its start"
 
 
 def test_a_tuned_time_is_that_of_exact_errors_and_needs_no_costly_model(problem, monkeypatch):

@@ -108,7 +108,7 @@ def local_momentum_with_error_feedback(s, w, h, t):
     return LocalMemories(x=x, y=y, m=m, e=e)
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_local_steps_with_momentum_and_error_feedback():
     formula = vr.rate(local_momentum_with_error_feedback, {"gamma": 0.01}, **COMPRESSED).formula(AMPLE)
     assert orders(formula.stated.bound.limits) == {"(1 - beta)^2 delta/(L H)"}
