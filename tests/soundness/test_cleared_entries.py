@@ -4,6 +4,7 @@ import copy
 import inspect
 import itertools
 from dataclasses import replace
+from fractions import Fraction
 from typing import NamedTuple
 
 import numpy as np
@@ -19,8 +20,10 @@ from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.compressors.base import BaseCompressor
 from verify_rates.solvers.compressors.blocks import DctTopK
 from verify_rates.solvers.compressors.common import QSGD, RandK, TopK
+from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov.job import checked_question
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
+from verify_rates.theory._lyapunov.rounds.shrunk_messages import shrunk
 from verify_rates.theory._lyapunov.rounds.unchanged_entries import CONDITION, SUFFIX, with_unchanged_entries
 
 pytestmark = pytest.mark.slow
@@ -103,12 +106,23 @@ def test_every_link_must_be_top_k_itself(uses_lemma):
     assert not any(map(uses_lemma, others))
 
 
-@pytest.mark.parametrize("residual", [usual, lambda s, w, g, p, m: vr.outside(w, m, s.e + g)], ids=["kept", "again"])
-def test_with_top_k_the_bound_is_that_of_error_feedback(residual):
-    own, of_ef = answer_to(error_feedback(residual), "topk:2"), answer_to("ef_sgd", "topk:2")
+def test_with_top_k_the_bound_is_that_of_error_feedback():
+    own, of_ef = answer_to(error_feedback(usual), "topk:2"), answer_to("ef_sgd", "topk:2")
     assert own.verdict == "passed" and own.rate.checked
     assert own.rate.floor == pytest.approx(of_ef.rate.floor, rel=1e-3)
     assert CONDITION in " ".join(str(own).split()) and CONDITION in " ".join(own.rate.latex(proof=False).split())
+
+
+def test_a_vector_that_is_computed_again_gets_a_hint_and_no_theorem():
+    """Its printed step keeps `outside`.  With C(v) = v/2 on positive entries, that step exceeded the bound."""
+    answer = answer_to(error_feedback(lambda s, w, g, p, m: vr.outside(w, m, s.e + g)), "topk:2")
+    assert not answer.ok and "the very variable that was compressed" in " ".join(str(answer).split())
+
+
+def test_a_divergence_is_said_to_be_that_of_the_rewritten_step():
+    e = vr.Experiment(error_feedback(usual), PROBLEM, {"gamma": 1.5}, compressor="topk:2", steps=20, measure="distance")
+    answer = " ".join(str(vr.guarantee(e, covered_run=False)).split())
+    assert "diverges" in answer and "has v - C(v) in place of outside(C(v), v)" in answer
 
 
 def test_signs_with_the_same_delta_get_no_bound():
@@ -156,4 +170,12 @@ def test_a_certificate_is_confirmed_only_under_the_name_that_states_the_conditio
 
 
 def test_the_theorem_for_all_parameters_states_the_condition_too():
-    assert CONDITION in " ".join(str(answer_to("dgc(beta=0)", "topk:2").rate.formula()).split())
+    theorem = answer_to("dgc(beta=0)", "topk:2").rate.formula()
+    assert CONDITION in " ".join(str(theorem).split())
+    assert r"Consider the method dgc\_with\_unchanged\_entries" in theorem.latex(proof=False)
+    with pytest.raises(vr.Unsupported, match="leave the claim out"):
+        vr.guarantee(vr.Experiment("dgc(beta=0)", PROBLEM, compressor="topk:2"), claim=theorem)
+
+
+def test_a_method_that_is_rewritten_for_rand_k_loses_its_title_too():
+    assert get_method("ef_sgd").title and not shrunk(get_method("ef_sgd"), Fraction(1, 2)).title

@@ -52,7 +52,8 @@ MASKS_ARE_ANY = (
     "so write a residual as v - m, as dgc_residual does."
 )
 OTHER_MASKS_ARE_ANY = (
-    "A smaller step size may have one. The proof takes outside(w, m, v) for any mask on v, unless m is v's own message."
+    "A smaller step size may have one. The proof takes outside(w, m, v) for any mask on v, "
+    "unless v is the very variable that was compressed to m."
 )
 
 

@@ -33,16 +33,21 @@ def shrunk(method: Method, share: Fraction) -> Method:
     return replace(
         method,
         name=name,
+        title="",  # a theorem must not name the original
         step=lambda s, w, h, t: method.step(s, _Shrunk(w, share), h, t),
         read=f"{method.read} {meaning}".strip(),
     )
 
 
+def is_rewritten(name: str) -> bool:
+    """Return whether this is the name of a method that a proof has rewritten for rand-k or top-k."""
+    return bool(NAME.fullmatch(name)) or name.endswith(SUFFIX)
+
+
 def method_named(name: str, given: str | Method | None) -> str | Method:
     """Return the method that a certificate names.  A user who gives their own need not rewrite it."""
-    parts = NAME.fullmatch(name)
-    if not (parts or name.endswith(SUFFIX)) or (given and get_method(given).name == name):
+    if not is_rewritten(name) or (given and get_method(given).name == name):
         return given or name
-    if parts is None:
+    if (parts := NAME.fullmatch(name)) is None:
         return with_unchanged_entries(get_method(given or name.removesuffix(SUFFIX)))
     return shrunk(get_method(given or parts[1]), Fraction(int(parts[2]), int(parts[3])))

@@ -39,13 +39,9 @@ class _Subtracting:
         return message
 
     def outside(self, m: Vec, v: Vec) -> object:
-        is_residual = any(_is_same(v, argument) and _is_same(m, message) for argument, message in self.compressions)
+        # By identity.  A proof could also recognise equal vectors, but the printed step would then be another one.
+        is_residual = any(v is argument and m is message for argument, message in self.compressions)
         return v - m if is_residual else self.world.outside(m, v)
-
-
-def _is_same(one: object, other: object) -> bool:
-    """Exact coordinates also recognise a vector that was computed twice."""
-    return one is other or (isinstance(one, Vec) and isinstance(other, Vec) and one.key == other.key)
 
 
 def with_unchanged_entries(method: Method) -> Method:
@@ -54,6 +50,7 @@ def with_unchanged_entries(method: Method) -> Method:
     return replace(
         method,
         name=name,
+        title="",  # a theorem must not name the original
         step=lambda s, w, h, t: method.step(s, _Subtracting(w), h, t),
         read=f"{method.read} {meaning}".strip(),
     )
