@@ -84,3 +84,13 @@ def test_a_model_has_a_full_pass_unless_that_would_turn_its_dropout_off():
 def test_accumulation_without_noise_is_not_dropped_in_silence():
     result = vr.compare("gd", problem="quadratic", accumulate=4, latency="1ms", worst_case=False)
     assert "accumulation is not used" in " ".join(str(result).split())
+
+
+@pytest.mark.slow
+@pytest.mark.in_turns
+def test_exact_gradients_get_a_momentum_of_their_own():
+    """With the momentum 0.9 that suits 16 batches, the full pass looked slow.  The baseline then took 405 s."""
+    problem = "logistic(data=digits_squares, lam=0.0002, batch=8, shards=label)"
+    network = {"compute": "200ms", "latency": "1s", "bandwidth": "500Mbit/s", "jobs": 1}
+    (point,) = vr.compare("sgd_momentum", problem=problem, worst_case=False, **network).studies[0].points
+    assert point.tuned_batches == 57 and point.tuned_settings["beta"] < 0.8 and point.tuned < 250

@@ -2,7 +2,8 @@
 
 ``Tuner`` first searches the grid at the usual values, which the prediction and the bounds describe.  ``ValueTuner``
 then tunes the values at its winner, and descends once more, since another momentum may favour another batch.  A
-neighbour inherits the values, and gets a search of its own only if it comes close, or has a new delay or compression.
+neighbour inherits the values, and gets a search of its own if it comes close.  It also does if it is the first with
+its delay and compression, or the first with or without exact gradients.
 
 If the grid is one choice, as in a sweep, a single joint search is all that runs.
 """
@@ -14,7 +15,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 
-from verify_rates._pricing.settings import DELTA, Choice
+from verify_rates._pricing.settings import DELTA, Choice, batches_of
 from verify_rates._tuning.question.entries import DELAY
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs.entrant import Entrant
@@ -109,18 +110,28 @@ class ValueTuner:
             return math.inf
 
         arrived = [other for other, steps in self._search_steps.items() if steps < math.inf and other in grid]
-        nearest = min(arrived, key=lambda other: (not _are_alike(other, choice), grid.distance(other, choice)))
+        nearest = min(arrived, key=lambda other: (not self._are_alike(other, choice), grid.distance(other, choice)))
         inherited = self._searched[nearest].choice | choice
         start = self._start_after(self._searched[nearest].tuned)
         tuned = self._tuner.search_step_size(inherited, start, max_steps)
         self._store(choice, Found(inherited, tuned))
 
         has_arrived = tuned.ending is Ending.REACHED
-        is_new = not any(_are_alike(other, choice) for other in self._has_own_values)
+        is_new = not any(self._are_alike(other, choice) for other in self._has_own_values)
         if self._searches_left and (has_arrived or is_new):
             self._searches_left -= 1
             self._search_values(choice, inherited, self._start_after(tuned) if has_arrived else start, max_steps)
         return self._search_steps[choice]
+
+    def _are_alike(self, first: Choice, second: Choice) -> bool:
+        """Return whether the values of one choice should suit the other.
+
+        The delay and the compression decide which values are stable.  Without noise, the learning rate can be many
+        times larger, and so the best momentum is far lower.
+        """
+        full_pass = self._entrant.task.full_pass
+        has_same_noise = (batches_of(first) >= full_pass) == (batches_of(second) >= full_pass)
+        return has_same_noise and all(first.get(name) == second.get(name) for name in (DELAY, DELTA))
 
     def _search_values(self, choice: Choice, with_values: Choice, start: Start, max_steps: float) -> None:
         self._has_own_values.add(choice)
@@ -150,8 +161,3 @@ class ValueTuner:
 def _without_values(space: SearchSpace) -> SearchSpace:
     """Leave out the coarse grid of an outer learning rate, which the joint search refines."""
     return replace(space, settings=tuple(setting for setting in space.settings if not setting.only_with))
-
-
-def _are_alike(first: Choice, second: Choice) -> bool:
-    """Return whether they have the same delay and compression, which decide the values that are stable."""
-    return all(first.get(name) == second.get(name) for name in (DELAY, DELTA))
