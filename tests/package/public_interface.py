@@ -33,11 +33,19 @@ def arguments(value):
     }
 
 
+def public_members(cls):
+    """The public fields, properties and methods of a class and of our own bases of it.  A method has its arguments."""
+    ours = [base for base in cls.__mro__ if base.__module__.startswith("verify_rates")]
+    values = {name: getattr(cls, name, None) for base in ours for name in own_members(base)}
+    return {name: arguments(value) if callable(value) else None for name, value in sorted(values.items())}
+
+
 def interface():
     context = click.Context(main)
     commands = {name: main.get_command(context, name).params for name in main.list_commands(context)}
     return {
         "names": {name: arguments(getattr(vr, name)) for name in vr.__all__},
+        "classes": {name: public_members(cls) for name in vr.__all__ if inspect.isclass(cls := getattr(vr, name))},
         "methods": {name: arguments(method.hyper) for name, method in methods().items()},
         "commands": {
             name: [o for p in given for o in (*p.opts, *p.secondary_opts) if o.startswith("-")]

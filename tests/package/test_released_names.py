@@ -31,6 +31,7 @@ RELEASES = [
     "1.6.0",
     "1.7.0",
     "1.8.0",
+    "1.9.0",
 ]
 pytestmark = pytest.mark.parametrize("release", RELEASES)
 
@@ -78,6 +79,16 @@ def test_public_names_take_their_old_arguments(release):
     old = stored(release, "interface")["names"]
     assert old.keys() - set(vr.__all__) == set()
     assert [name for name in old if old[name]["by name"] and not takes_old_calls(getattr(vr, name), old[name])] == []
+
+
+def test_public_classes_keep_their_members_and_the_arguments_of_their_methods(release):
+    """The import paths miss a class whose module is private, such as `Guarantees`."""
+    old = stored(release, "interface").get("classes", {})
+    assert "Guarantees" in old or RELEASES.index(release) < RELEASES.index("1.9.0")
+    for name, before in old.items():
+        cls = getattr(vr, name)
+        assert before.keys() - members(cls) == set(), name
+        assert [key for key, takes in before.items() if takes and not takes_old_calls(getattr(cls, key), takes)] == []
 
 
 def test_methods_keep_their_hyper_parameters(release):
