@@ -1,8 +1,8 @@
 """A sweep's tuning against plain loops that a grid has tuned: python benchmarks/independent_loops.py [TASK ...]
 
 The toolkit gets only H, tau, the compressor, the graph and a network.  The loops share no code with it, but their steps
-get its time per step.  All tasks take about three CPU minutes.  It fails if the two sides' steps differ by more than
-a factor of 1.5.
+get its time per step.  All tasks take about ten CPU minutes of a 2 GHz Xeon.  It fails if the two sides' steps
+differ by more than a factor of 1.5.
 """
 
 import argparse

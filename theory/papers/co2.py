@@ -88,8 +88,8 @@ EXPERIMENT = PaperExperiment(
     "the synchronous methods fall far behind. Most of this comes from the local steps. With a larger batch, Adam "
     "comes close. On the small regression, SGD with momentum is faster than CO2 once it takes exact gradients. "
     "The overlap itself can at most halve the time of a round, while the late averages "
-    "cost further steps. It helps on the regression where an average takes about one round, and only breaks even on "
-    "the language model. On much faster or slower links, SlowMo is at least as fast, and on the language model "
+    "cost further steps. It helps where an average takes about one round, though on the language model by too little "
+    "to rely on. On much faster or slower links, SlowMo is at least as fast, and on the language model "
     "clearly faster.",
     our_bound=Contender("CO2 without clipping", UNCLIPPED, _BOUNDED),
     papers_bound=Contender("CO2 without clipping", UNCLIPPED, {**_BOUNDED, "claim": "co2.1"}),
@@ -105,7 +105,7 @@ EXPERIMENT = PaperExperiment(
             "workers": 8,
         },
         verdict="At a fixed batch, CO2 is many times faster than synchronous training on a slow link. Most of that "
-        "gain comes from its local steps, and the overlap adds to it on only one of two tasks. Once all methods get "
+        "gain comes from its local steps, and the overlap adds a smaller part. Once all methods get "
         "their best batch, Adam comes close on a language model, and SGD with momentum is faster on a regression. We "
         "prove a bound of our own for all parameters, without the clipping.",
     ),

@@ -81,7 +81,7 @@ EXPERIMENT = PaperExperiment(
     "The second race measures the speed-up over one machine, whose messages take almost no time.",
     finding="DPSGD gets faster with more machines, and stragglers slow it less than synchronous SGD, which waits for "
     "the slowest machine in every step. But a larger batch or synchronous local steps also even out these "
-    "independent delays, and DPSGD has no clear lead over either. On this fast link, local updates add nothing to "
+    "independent delays, and leave DPSGD a small lead at most. On this fast link, local updates add nothing to "
     "plain asynchronous SGD.",
     our_bound=Contender("DPSGD with one local step", "delayed_sgd", _BOUNDED),
     papers_bound=Contender(

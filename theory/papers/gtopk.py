@@ -85,7 +85,8 @@ EXPERIMENT = PaperExperiment(
     "language model. Its target lies a little above the loss of dense SGD after 256 steps. At the paper's share, "
     "a step changes only 5 of its weights, and one untuned trial was far from the target after 4,096 steps.",
     finding="On the language model and the paper's link, gTop-k beats dense SGD but is a little slower than "
-    "top-k. On faster links it is far behind top-k. Both gain from their best batch, and top-k stays ahead. "
+    "top-k. On faster links it is far behind top-k. Both gain from their best batch, and the seeds then do not "
+    "decide between them. "
     "On the regression, a step of gTop-k is cheaper than one of top-k from eight workers on, as the paper's costs say, "
     "but it needs too many more steps to finish sooner. From 16 workers on, even dense SGD is faster. With 32 workers, "
     "gTop-k needs more steps than with 4, while top-k needs fewer, and a larger batch does not help it. The probable "

@@ -84,8 +84,8 @@ EXPERIMENT = PaperExperiment(
     finding=(
         "The effect appears: with 91 local steps, the run needs about as many steps as with 5, and few more than with "
         "1, so nearly all the saved rounds are saved time. A larger batch also saves rounds. It takes away most of the "
-        "gain at a high latency, and all of it on the fast link. Rounds of several hundred steps gain nothing more "
-        "there, since the whole run then has only a few of them."
+        "gain at a high latency, and nearly all of it on the fast link. Rounds of several hundred steps gain nothing "
+        "more there, since the whole run then has only a few of them."
     ),
     our_bound=replace(_LUPA, asked=_OVER_LATENCY),
     papers_bound=replace(_LUPA, asked=_OVER_LATENCY | {"claim": "lupa.2"}),

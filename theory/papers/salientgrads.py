@@ -95,8 +95,9 @@ EXPERIMENT = PaperExperiment(
     ),
     finding=(
         "The effect appears in part. With half of the weights, a round costs half as much and the run needs about 30 % "
-        "more rounds, which leaves a small gain at either batch. A random mask ties with it, so the saliencies add no "
-        "clear gain. With a fifth of the weights, both masks stay above the target loss even after 16 times the "
+        "more rounds, which leaves a small gain at the given batch, and none at the best one. A random mask is "
+        "slightly slower, by too little to rely on for this task. "
+        "With a fifth of the weights, both masks stay above the target loss even after 16 times the "
         "budget, probably because this network has few weights to spare."
     ),
 )
