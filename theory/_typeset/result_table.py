@@ -176,7 +176,8 @@ def _typeset_row(row: Row, cells: Sequence[Sequence[str]]) -> Iterator[str]:
 def _as_markdown(section: Section) -> str:
     def write(cell: Cell) -> str:
         text = text_in_markdown(cell.text)
-        return f"{f'**{text}**' if cell.is_bold else text} {text_in_markdown(cell.interval)}".strip()
+        interval = text_in_markdown(cell.interval).replace("--", "\N{EN DASH}")
+        return (f"**{text}**" if cell.is_bold else text) + (f" <sub>{interval}</sub>" if interval else "")
 
     def write_label(row: Row) -> str:
         label = escape_around(row.label.strip(), row.formulas, text_in_markdown)
