@@ -450,4 +450,4 @@ def test_a_model_of_pytorch_has_epochs():
 def test_in_markdown_an_interval_is_set_apart_from_its_number():
     cells = [Cell("24.6", format_interval("23.8", "25.9")), Cell("8", is_bold=True)]
     table = typeset_table([Section("seconds", [["slow"], ["fast"]], [Row("SGD", cells)])])
-    assert table.markdown.endswith("| SGD | 24.6 <sub>23.8\N{EN DASH}25.9</sub> | **8** |")
+    assert table.markdown().endswith("| SGD | 24.6 <sub>23.8\N{EN DASH}25.9</sub> | **8** |")
