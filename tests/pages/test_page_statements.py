@@ -35,7 +35,7 @@ def page(slug):
 
 def by_the_printed_rule(gain, low, high):
     factor, contains_one = max(gain, 1 / gain), low <= 1 <= high
-    if factor <= 1.1 or (factor <= 1.25 and contains_one):
+    if factor <= 1.1:
         return "a tie"
     if contains_one:
         return "undecided"
@@ -51,7 +51,7 @@ def misread(text):
 
 def test_every_printed_gain_gives_its_verdict_by_the_printed_rule():
     overview = (DOCS / "papers.md").read_text(encoding="utf-8")
-    assert "at most 1.1 times the shorter one, or at most 1.25 times while the brackets contain 1" in overview
+    assert "at most 1.1 times the shorter one. A larger lead is undecided while the brackets contain 1" in overview
     assert misread("| 1.2 (1.0 to 1.5), faster")
     for text in (overview, *map(page, EXPERIMENTS)):
         assert GAIN.search(text)
