@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 ROWS_AT_ONCE = 512  # their margins at 64 points stay in the cache
 ENTRIES_A_COLUMN = 4  # of a block at least, since it also takes a pass over all columns
 SMALL_LOSS = 0.02  # below this mean, rounding 1 + exp(.) would cost digits
-FLOAT32_ROWS_AT_ONCE, FLOAT32_FACTORS = 2048, 16  # its range holds the product of only a few factors
+FLOAT32_ROWS_AT_ONCE, FLOAT32_FACTORS = 2048, 16  # float32 holds the product of only a few factors
 MOST_KEPT = 2**26  # entries of data whose copy in float32 is kept; larger ones are converted in each pass
 MANY_ROWS = 256  # of one step, from which SciPy's products repay its overhead
 

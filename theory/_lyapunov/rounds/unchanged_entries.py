@@ -39,7 +39,7 @@ class _Subtracting:
         return message
 
     def outside(self, m: Vec, v: Vec) -> object:
-        # By identity.  A proof could also recognise equal vectors, but the printed step would then be another one.
+        # Only the same object counts.  For vectors that are merely equal, the printed step would keep `outside`.
         is_residual = any(v is argument and m is message for argument, message in self.compressions)
         return v - m if is_residual else self.world.outside(m, v)
 
