@@ -116,10 +116,11 @@ def quick_errors() -> Iterator[None]:
         _may_be_quick.reset(token)
 
 
-def may_have_rough_errors(problem: object) -> bool:
-    """Whether a search on this problem may read only a part of its samples."""
-    is_linear_with_batches = getattr(problem, "_draws_rows", False)
-    return bool(getattr(problem, "_sampled_losses" if is_linear_with_batches else "_subsets", None))
+def may_have_rough_errors(problem: object, measure_name: str) -> bool:
+    """Whether a search may estimate this measure from a part of the problem's samples."""
+    if getattr(problem, "_draws_rows", False):  # a linear model with batches
+        return measure_name == function_gap.__name__ and bool(getattr(problem, "_sampled_losses", None))
+    return measure_name == loss.__name__ and bool(getattr(problem, "_subsets", None))
 
 
 def with_cheaper_errors(plan: Plan) -> Plan:

@@ -70,11 +70,20 @@ def test_compiled_code_gives_the_same_estimates(problem):
     assert compiled.values["function_gap"] == pytest.approx(gaps(problem, is_rough=True))
 
 
-@pytest.mark.parametrize(("options", "error"), [({}, "about 25 %"), ({"rows": 500}, "25 %"), ({"batch": None}, "25 %")])
-def test_the_error_of_runs_that_miss_their_target_is_called_an_estimate(options, error):
+@pytest.mark.parametrize(
+    ("options", "measure", "error"),
+    [
+        ({}, "function_gap", "about 25 %"),
+        ({}, "distance", "25 %"),
+        ({"rows": 500}, "function_gap", "25 %"),
+        ({"batch": None}, "function_gap", "25 %"),
+    ],
+)
+def test_the_error_of_runs_that_miss_their_target_is_called_an_estimate(options, measure, error):
     task = SimpleNamespace(problem=problem_of(**options), is_accuracy=False, is_training=False)
     tuned = SimpleNamespace(ending=Ending.FLOOR, convergence=SimpleNamespace(relative_error=0.25))
-    reason = explain_shortfall(SimpleNamespace(task=task), tuned, has_given_rate=True)
+    entrant = SimpleNamespace(task=task, runner=SimpleNamespace(measure_name=measure))
+    reason = explain_shortfall(entrant, tuned, has_given_rate=True)
     assert reason == f"at the given learning rate, the error stays at {error} of its start"
 
 
