@@ -1,6 +1,7 @@
 """A method races with all its declared values tuned, in a sweep, in a comparison and in a figure."""
 
 import math
+import re
 
 import numpy as np
 import pytest
@@ -54,6 +55,11 @@ def test_a_given_value_stays_and_the_tuned_ones_repeat_the_time():
     assert list(tuned.hyper) == ["gamma", "beta"] and 2 * tuned.steps < tune(e.replace(beta=0)).steps
     again = e.replace(arrival="first", **tuned.hyper, **tuned.run)
     assert vr.simulate(again).time_to()["simulated_steps"] == tuned.steps
+
+
+def test_three_tuned_values_are_named_as_a_list():
+    answer = vr.guarantee(experiment("triple_momentum", target=0.3, steps=20), prove=False)
+    assert re.search(r"At the tuned gamma = \S+, \w+ = \S+ and \w+ = \S+, the", str(answer))
 
 
 def test_a_memory_that_diverges_at_its_default_gets_a_time():

@@ -17,6 +17,7 @@ from verify_rates._guarantees.timing import STAYS, Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._pricing.messages import Messages, Sparsifier
 from verify_rates._support import views
+from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import in_columns, paragraphs
 from verify_rates._tuning.pending import PendingTuning
 from verify_rates.solvers._engine.history import History, Setup
@@ -38,7 +39,7 @@ def describe_task(histories: Sequence[History]) -> str:
         if all(other["hyper"].get(name) == value for other in others)
     ]
     values += [first[part] for part in ("compressor", "topology") if all(one[part] == first[part] for one in others)]
-    names = " and ".join(dict.fromkeys(one["method"] for one in (first, *others)))
+    names = join_with_and(dict.fromkeys(one["method"] for one in (first, *others)))
     method = ", ".join(filter(None, [names, *values]))
     problems = dict.fromkeys(map(_describe_problem, (first, *others)))
     is_of_mean = all(is_of_mean_model(history, measure) for history in histories for measure in history.values)
@@ -143,7 +144,7 @@ def _on_tuning(answer: Guarantee) -> Iterator[str]:
     if (tuning := answer._tuning) is None:
         return
     tuned, budget = tuning.runs, tuning.question.budget
-    values = " and ".join(f"{name} = {value:.3g}" for name, value in tuned.hyper.items())
+    values = join_with_and(f"{name} = {value:.3g}" for name, value in tuned.hyper.items())
     at_values = f"At the {'given' if tuning.has_given_rate else 'tuned'} {values}"
     timing = Timing(of_accuracy(answer) or answer._leading)
     if tuned.shortfall:
