@@ -8,14 +8,14 @@ from __future__ import annotations
 
 import math
 import warnings
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 import numpy as np
 
 from verify_rates._support.lazy_imports import later
+from verify_rates.problems._torch.batch_formats import Call
 from verify_rates.problems._torch.call_recorder import Divisors, watched
-from verify_rates.problems._torch.copies import trained_weights
 from verify_rates.problems._torch.data import Samples
 from verify_rates.problems._torch.model import Model, loss_in
 from verify_rates.problems._torch.nested_tensors import mapped, tensors_in
@@ -31,6 +31,7 @@ FEWEST_WORKERS = 6  # that pay for the overhead of vmap
 MOST_WEIGHTS, MOST_WORKERS = 2**14, 64
 MOST_MODELS = 32  # whose losses one pass computes
 SHARE_OF_ROWS = 8  # that pass takes one in so many of the rows that fit into a plain one
+PLAIN_EMBEDDING = {"padding_idx": None, "max_norm": None, "scale_grad_by_freq": False, "sparse": False}
 
 
 def stacked_gradients(
@@ -60,11 +61,27 @@ def _groups(n: int, most: int) -> list[slice]:
     return [slice(n * k // count, n * (k + 1) // count) for k in range(count)]
 
 
-def _stacked_weights(model: Model, points: np.ndarray) -> dict[str, torch.Tensor]:
-    return {
-        name: torch.tensor(points[..., span].reshape(-1, *like.shape), dtype=like.dtype, requires_grad=True)
-        for (name, like), span in zip(trained_weights(model.module).items(), model.spans, strict=True)
+def _stacked_weights(model: Model, points: np.ndarray) -> list[torch.Tensor]:
+    return [
+        torch.tensor(points[..., span].reshape(-1, *like.shape), dtype=like.dtype, requires_grad=True)
+        for like, span in zip(model.weights, model.spans, strict=True)
+    ]
+
+
+def _call_with(model: Model, weights: Sequence[torch.Tensor], call: Call) -> object:
+    """Call the module with these tensors in place of its trained weights.
+
+    Each layer is named once.  If PyTorch tied the weights itself, it would swap those of a layer with two names twice,
+    and leave our tensors in it.
+    """
+    stand_ins = dict(zip(model.weights, weights, strict=True))
+    by_name = {
+        name: stand_ins[weight]
+        for path, layer in model.module.named_modules()
+        for name, weight in layer.named_parameters(path, recurse=False, remove_duplicate=False)
+        if weight in stand_ins
     }
+    return torch.func.functional_call(model.module, by_name, tuple(call.inputs), call.named, tie_weights=False)
 
 
 def _one_pass(model: Model, clients: Sequence[Samples], points: np.ndarray, rows: Sequence[np.ndarray]) -> np.ndarray:
@@ -73,14 +90,14 @@ def _one_pass(model: Model, clients: Sequence[Samples], points: np.ndarray, rows
     taken = [tensors_in(samples.take(own.ravel())) for samples, own in zip(clients, rows, strict=True)]
     batches = (torch.cat(column).unflatten(0, (-1, model.batch)) for column in zip(*taken, strict=True))
 
-    def loss_of(own_weights: dict[str, torch.Tensor], *tensors: torch.Tensor) -> torch.Tensor:
+    def loss_of(own_weights: list[torch.Tensor], *tensors: torch.Tensor) -> torch.Tensor:
         remaining = iter(tensors)
         call = first.form.call(first.name, mapped(lambda _: next(remaining), first.columns), model.device)
-        outputs = torch.func.functional_call(model.module, own_weights, tuple(call.inputs), call.named)
+        outputs = _call_with(model, own_weights, call)
         return loss_in(first.name, model.loss, outputs, call)
 
     losses = torch.vmap(loss_of)(weights, *batches)
-    gradients = torch.autograd.grad(losses.sum(), list(weights.values()), materialize_grads=True)
+    gradients = torch.autograd.grad(losses.sum(), weights, materialize_grads=True)
     flat_gradients = np.hstack([gradient.reshape(len(losses), -1).numpy() for gradient in gradients])
     flat_gradients[~losses.isfinite().numpy().ravel()] = math.nan
     return flat_gradients.reshape(points.shape)
@@ -101,14 +118,14 @@ def stacked_losses(model: Model, samples: Samples, points: np.ndarray) -> np.nda
 
 
 def _losses_on(
-    model: Model, samples: Samples, rows: np.ndarray, weights: dict[str, torch.Tensor]
+    model: Model, samples: Samples, rows: np.ndarray, weights: list[torch.Tensor]
 ) -> tuple[np.ndarray, float]:
     """Return the losses of all models on these rows, and the weight of that pass in a mean."""
     call, divisors = samples.form.call(samples.name, samples.take(rows), model.device), Divisors()
 
-    def loss_of(own_weights: dict[str, torch.Tensor]) -> torch.Tensor:
+    def loss_of(own_weights: list[torch.Tensor]) -> torch.Tensor:
         with watched(divisors if model.passes.divides_inside else None):
-            outputs = torch.func.functional_call(model.module, own_weights, tuple(call.inputs), call.named)
+            outputs = _call_with(model, own_weights, call)
         with watched(divisors):
             return loss_in(samples.name, model.loss, outputs, call)
 
@@ -123,7 +140,7 @@ def may_stack(model: Model, clients: Sequence[Samples]) -> bool:
     if model.passes.seeds_python or model.norms or any(model.hooks) or model.hides_weights:
         return False
     is_ragged = len({repr((one.form, mapped(_kind_of_row, one.columns))) for one in clients}) > 1
-    if is_ragged or not all(map(_is_plain, model.module.modules())):
+    if is_ragged or not all(map(_is_plain, model.module.modules())) or _treats_some_tokens_apart(model, clients[0]):
         return False
     return _agrees_with_loop(model, [clients[i % len(clients)] for i in range(FEWEST_WORKERS)])
 
@@ -137,6 +154,24 @@ def _is_plain(layer: nn.Module) -> bool:
     own = {name: value for name, value in vars(layer).items() if name not in ("_parameters", "_buffers")}
     has_hooks = any(value for name, value in own.items() if name.endswith("_hooks"))
     return not (has_hooks or tensors_in(own))
+
+
+def _treats_some_tokens_apart(model: Model, samples: Samples) -> bool:
+    """Whether a pass looks up an embedding with an option that acts only on some tokens, as ``padding_idx`` does.
+
+    vmap joins the tables of all workers, and a trial on a few batches may meet no such token.
+    """
+    has_option: list[bool] = []
+
+    def note(function: object, args: Sequence[object], named: Mapping[str, object], result: object) -> None:
+        if getattr(function, "__name__", "") in ("embedding", "embedding_bag"):
+            is_plain = all(named.get(option, ...) is default for option, default in PLAIN_EMBEDDING.items())
+            has_option.append(not is_plain)
+
+    model.set_mode(dropout=True, batch_statistics=True)
+    with watched(note):
+        model.loss_of(samples, samples.drawn(np.random.default_rng(0).random(model.batch)), 0)
+    return any(has_option)
 
 
 def _agrees_with_loop(model: Model, clients: Sequence[Samples]) -> bool:

@@ -83,7 +83,15 @@ def class_weights():
     return problem_of(network(), nn.CrossEntropyLoss(torch.tensor([1.0, 2.0, 5.0]).double()))
 
 
-@pytest.mark.parametrize("make", [tied_frozen_and_unused, rows_as_dicts, class_weights])
+def layers_with_two_names():
+    layers = network()
+    module = layer_of(lambda own, x: own.layers(x))
+    module.first, module.layers, module.head = layers[0], layers, layers[-1]
+    layers[0].also_weight = layers[0].weight
+    return problem_of(module)
+
+
+@pytest.mark.parametrize("make", [tied_frozen_and_unused, layers_with_two_names, rows_as_dicts, class_weights])
 def test_all_workers_share_one_pass(make, linear_calls):
     problem = make()
     assert_gradients_of_the_loop(problem, points(problem))
@@ -140,6 +148,31 @@ def test_other_modules_take_the_loop(kind):
     assert_gradients_of_the_loop(problem, points(problem))
 
 
+@pytest.mark.parametrize("options", [{}, {"padding_idx": 0}, {"scale_grad_by_freq": True}, {"max_norm": 50.0}], ids=str)
+@pytest.mark.parametrize("is_layer", [True, False])
+def test_an_embedding_with_an_option_for_rare_tokens_takes_the_loop(options, is_layer):
+    table = nn.Embedding(500, 3, **options)
+    if not is_layer:
+        table = layer_of(lambda own, x: nn.functional.embedding(x, own.weight, **options))
+        table.weight = nn.Parameter(torch.randn(500, 3))
+    data = [(torch.arange(1, 500), torch.randint(3, (499,))) for _ in range(N)]
+    data[-1][0][::2] = 0  # the trial does not read this client
+    problem = problem_of(table.double(), data=data)
+    assert problem.model.passes.stacks == (not options)
+    assert_gradients_of_the_loop(problem, points(problem))
+
+
+@pytest.mark.parametrize("smoothing", [0.0, 0.1])
+@pytest.mark.parametrize("weight", [None, [0.0, 2.0, 5.0]])
+@pytest.mark.parametrize("ignored", [-100, 2])
+def test_targets_that_only_a_late_client_ignores_get_the_gradient_of_the_loop(smoothing, weight, ignored):
+    data = [(x, y.clamp(1, 1)) for x, y in clients()]
+    data[-1][1][::2], data[-1][1][1] = ignored, 0
+    loss = nn.CrossEntropyLoss(weight and torch.tensor(weight).double(), None, ignored, label_smoothing=smoothing)
+    problem = problem_of(network(), loss, data)
+    assert_gradients_of_the_loop(problem, points(problem))
+
+
 def test_a_batch_of_ignored_targets_gets_the_gradient_of_the_loop():
     data = clients()
     data[-1][1][:] = -100
@@ -184,7 +217,7 @@ def ignored_targets():
     return vr.torch_problem(network(), nn.CrossEntropyLoss(), data, batch=BATCH, weights="size")
 
 
-@pytest.mark.parametrize("make", [tied_frozen_and_unused, rows_as_dicts, class_weights, ignored_targets])
+@pytest.mark.parametrize("make", [tied_frozen_and_unused, layers_with_two_names, rows_as_dicts, ignored_targets])
 def test_many_models_share_the_passes_of_their_losses(make, linear_calls):
     problem = make()
     problem.model.passes = problem.model.passes._replace(capacity=stacked.SHARE_OF_ROWS)  # passes of one batch
