@@ -32,7 +32,8 @@ class Packer(cloudpickle.Pickler):
 
     def reducer_override(self, thing: object) -> Recipe | types.NotImplementedType:
         if isinstance(thing, views._Packed):  # inside another result, so that both share their objects
-            return object.__new__, (type(thing),), vars(thing)
+            state = thing.__getstate__() if isinstance(thing, views._Experiment) else vars(thing)
+            return object.__new__, (type(thing),), state
         if type(thing).__module__.startswith("flint."):
             return _recipe_of_exact(thing)
         return _recipe_of_step(thing) or super().reducer_override(thing)

@@ -42,7 +42,8 @@ def found(name: Any, known: Iterable[str], what: str) -> str:
     'ef_sgd'
     """
     known = list(known)
-    alike = [name] if name in known else [k for k in known if _plain(k) == _plain(str(name))]
+    # The known name itself is returned, since its type may mark it as the user's own.
+    alike = [known[known.index(name)]] if name in known else [k for k in known if _plain(k) == _plain(str(name))]
     if len(alike) == 1:
         return alike[0]
     raise nearest(str(name), known, what)

@@ -1,7 +1,9 @@
 """The files and fields that are new in the release 1.8.0 still open."""
 
+import copy
 import gzip
 import json
+import pickle
 from pathlib import Path
 
 import pytest
@@ -37,6 +39,15 @@ def test_a_users_measure_may_be_called_like_our_accuracy():
         return 3 * vr.sqnorm(w, s.x - vr.optimum(w))
 
     e = vr.Experiment("gd(lr=0.5)", "quadratic(L=1, mu=1, n=2)", measure=held_out_accuracy, steps=40)
-    assert vr.simulate(e).time_to()["simulated_steps"] == 2
+    runs = vr.simulate(e)
+    assert runs.time_to()["simulated_steps"] == 2
+    assert runs.reached(2.0, "held_out_accuracy") == runs.reached(2.0) is not None
     assert vr.simulate(e.replace(until=2.0)).steps[-1] < 40
     assert "squared distance" in str(vr.guarantee(e, over={"method": ["gd", "local_sgd(H=2)"]}))
+
+
+def test_the_default_target_is_a_plain_number_and_stays_a_default():
+    e = vr.Experiment("gd", "quadratic(n=2)")
+    for one in (e, e.replace(lr=0.1), copy.deepcopy(e), pickle.loads(pickle.dumps(e))):
+        assert type(one.target) is float and not one._has_target  # yaml.safe_dump refuses a subclass
+    assert pickle.loads(pickle.dumps(e.replace(target=0.1)))._has_target

@@ -57,10 +57,11 @@ Value = TypeVar("Value")
 
 
 class UsualTarget(float):
-    """The target of an experiment that was given none.  Its type keeps that fact through every copy."""
+    """Stands for ``USUAL_TARGET`` in a pickle, which does not keep the identity of a number."""
 
 
-USUAL_TARGET = UsualTarget(0.1)
+# The target of an experiment that was given none.  It is known by its identity, since YAML takes only a plain float.
+USUAL_TARGET = float("0.1")  # a literal could be shared with other code
 
 
 class _ProblemField(Protocol):
@@ -334,7 +335,7 @@ class Experiment(views._Experiment, Packed):
     @property
     def _has_target(self) -> bool:
         """Whether a target was given."""
-        return not isinstance(self.target, UsualTarget)
+        return self.target is not USUAL_TARGET
 
     @property
     def _times_accuracy(self) -> bool:
@@ -369,6 +370,14 @@ class Experiment(views._Experiment, Packed):
         values["hyper"] = self._given_hyper
         values["network"] = self.network and run_seconds.without_defaults(self.network)
         return {name: _as_lists(value) for name, value in values.items()}
+
+    def __getstate__(self) -> dict[str, object]:
+        return vars(self) if self._has_target else vars(self) | {"target": UsualTarget(USUAL_TARGET)}
+
+    def __setstate__(self, state: dict[str, object]) -> None:
+        vars(self).update(state)
+        if isinstance(self.target, UsualTarget):
+            vars(self)["target"] = USUAL_TARGET
 
     def __eq__(self, other: object) -> bool:
         if not isinstance(other, Experiment):
