@@ -1,6 +1,6 @@
 # `make site` builds this into build/site.
 site_name: verify-rates
-site_description: Exact worst cases, proved rates and network times of distributed optimisation methods.
+site_description: Find out which distributed optimiser is the fastest on your network, and prove how fast it converges.
 copyright: Apache-2.0
 site_dir: build/site
 strict: true
@@ -57,19 +57,20 @@ nav:
   - Guides:
       - guides/tutorial.md
       - guides/bounds.md
-      - guides/delay.md
-      - guides/compare.md
       - guides/models.md
-      - guides/asynchrony.md
       - guides/methods.md
       - guides/rates.md
-      - guides/claims.md
-      - guides/planner.md
-      - guides/training.md
-      - guides/figures.md
-      - guides/published.md
-      - guides/property_tests.md
-      - guides/real_code.md
+      - More:
+          - guides/delay.md
+          - guides/compare.md
+          - guides/asynchrony.md
+          - guides/figures.md
+          - guides/published.md
+          - guides/claims.md
+          - guides/property_tests.md
+          - guides/real_code.md
+          - guides/planner.md
+          - guides/training.md
   - Notebooks:
       - tutorials/tutorial.md
       - tutorials/delay_and_compression.md

@@ -9,6 +9,7 @@ import shlex
 import shutil
 import subprocess
 import sys
+import tomllib
 from pathlib import Path
 
 import click
@@ -213,9 +214,19 @@ def test_the_contents_lead_to_every_page():
     assert [page for page in PAGES if f"]({page}.md)" not in PAGES["README"]] == ["README"]
 
 
-def test_the_readme_leads_to_every_guide():
-    readme = (ROOT / "README.md").read_text(encoding="utf-8")
-    assert set(re.findall(r"docs/(guides/\w+)", readme)) == {page for page in PAGES if page.startswith("guides/")}
+def test_the_readme_and_the_contents_lead_with_the_same_five_guides():
+    in_readme = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Guides")[2]
+    in_contents = PAGES["README"].partition("### More")[0]
+    assert re.findall(r"guides/\w+", in_readme) == re.findall(r"guides/\w+", in_contents)
+    assert len(re.findall(r"guides/\w+", in_readme)) == 5
+
+
+def test_the_help_the_package_and_the_site_share_one_description():
+    description = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["description"]
+    assert main.help.startswith(description)
+    assert yaml.safe_load((ROOT / "CITATION.cff").read_text("utf-8"))["abstract"] == description
+    for file in ("README.md", "mkdocs.yml"):
+        assert description in (ROOT / file).read_text("utf-8")
 
 
 def test_the_citation_names_this_version():
