@@ -29,7 +29,7 @@ from verify_rates.proofs_check._writers.retracing import (
     UNREADABLE,
     OtherMethod,
     _named_as_in,
-    also_with_binary_literals,
+    also_in_earlier_readings,
 )
 from verify_rates.proofs_check._writers.trace import _name, _text, arguments, in_fractions, problems, read_number
 from verify_rates.proofs_check.chain_checker import FORMAT, Potential, Step, check_chain
@@ -251,7 +251,7 @@ def _shaped(features: StepFeatures, coefficients: list[Fraction]) -> Potential:
     return Potential(triangle(len(means)), triangle(len(deviations)), list(remaining))
 
 
-@also_with_binary_literals
+@also_in_earlier_readings
 def confirm_chain(made: Mapping[str, Any], method: str | Method | None = None, **problem: Any) -> str:
     """Check a chain, and trace the method again to see that the chain describes it.  Returns the proved sentence.
 

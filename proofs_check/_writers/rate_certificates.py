@@ -17,7 +17,7 @@ from verify_rates.proofs_check._checker.formats import kind_of
 from verify_rates.proofs_check._writers.adam_fields import without_squares
 from verify_rates.proofs_check._writers.fields import Data, Measure, _question, _rounded_up, _stated
 from verify_rates.proofs_check._writers.rates import written_rate
-from verify_rates.proofs_check._writers.retracing import UNREADABLE, _named_as_in
+from verify_rates.proofs_check._writers.retracing import UNREADABLE, OtherMethod, _named_as_in, also_in_earlier_readings
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.long_rounds.long_contraction import LongContraction
@@ -105,6 +105,7 @@ def certificate_of_contraction(search: LongContraction) -> Data | None:
     raise Refused(f"above {MAX_WHOLE_ROUND_STEPS} steps a round, the certificate of a contraction needs {obstacle}")
 
 
+@also_in_earlier_readings
 def confirm_rate(certificate: Data, method: str | Method | None = None, measure: Measure | None = None) -> str:
     """Check a certificate, and trace the method again to see that the scripts are its steps.
 
@@ -130,7 +131,7 @@ def confirm_rate(certificate: Data, method: str | Method | None = None, measure:
     expected = without_squares(traced) if lacks_squares else traced
     for name in (*expected, *OPTIONAL_FIELDS):
         if certificate.get(name) != expected.get(name):
-            raise Refused(f"its field {name!r} is not that of {traced['about']['method']}")
+            raise OtherMethod(f"its field {name!r} is not that of {traced['about']['method']}")
     return _with_squares(certificate, traced) if lacks_squares else sentence
 
 

@@ -9,6 +9,7 @@ from typing import ParamSpec, cast
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.proofs_check.checker import Refused
+from verify_rates.solvers._tracing.graph import roots_as_doubles
 from verify_rates.theory._symbolic.vectors.algebra import binary_literals
 
 # What reading a file's description of a method can raise.
@@ -30,16 +31,17 @@ def _named_as_in(made: Mapping[str, object], traced: Mapping[str, object]) -> di
     return {**traced, "about": about | {"hyper": hyper}}
 
 
-def also_with_binary_literals(confirm: Callable[Arguments, str]) -> Callable[Arguments, str]:
-    """Let a comparison that fails try again as the first certificates read a step.  The first error stands."""
+def also_in_earlier_readings(confirm: Callable[Arguments, str]) -> Callable[Arguments, str]:
+    """Let a comparison that fails try again as earlier certificates read a step.  The first error stands."""
 
     @wraps(confirm)
-    def twice(*args: Arguments.args, **kwargs: Arguments.kwargs) -> str:
+    def in_each_reading(*args: Arguments.args, **kwargs: Arguments.kwargs) -> str:
         try:
             return confirm(*args, **kwargs)
         except OtherMethod:
-            with binary_literals(), suppress(Refused):
-                return confirm(*args, **kwargs)
+            for reading in (roots_as_doubles, binary_literals):
+                with reading(), suppress(Refused):
+                    return confirm(*args, **kwargs)
             raise
 
-    return twice
+    return in_each_reading

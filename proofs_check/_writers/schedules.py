@@ -22,7 +22,7 @@ from verify_rates.proofs_check._checker.schedules import RateOfSchedule
 from verify_rates.proofs_check._checker.steps.units import Units
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data
-from verify_rates.proofs_check._writers.retracing import UNREADABLE, _named_as_in
+from verify_rates.proofs_check._writers.retracing import UNREADABLE, OtherMethod, _named_as_in
 from verify_rates.proofs_check._writers.theorem_fields import expression, formula
 from verify_rates.proofs_check._writers.theorems import bases_of
 from verify_rates.proofs_check.checker import Refused, seal
@@ -114,5 +114,5 @@ def confirm_schedule(certificate: Data, method: str | Method | None = None) -> s
         raise Refused(f"the method it names cannot be traced again: {error}") from None
     for name in (*traced, "coins"):
         if certificate.get(name) != traced.get(name):
-            raise Refused(f"its field {name!r} is not that of {traced['about']['method']}")
+            raise OtherMethod(f"its field {name!r} is not that of {traced['about']['method']}")
     return sentence

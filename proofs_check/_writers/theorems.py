@@ -27,7 +27,7 @@ from verify_rates.proofs_check._checker.symbolic_inequalities import Remainder, 
 from verify_rates.proofs_check._checker.theorems import RateOnPiece, check_pieces, scaled
 from verify_rates.proofs_check._writers import fields as _rate_fields
 from verify_rates.proofs_check._writers.fields import Data, Measure
-from verify_rates.proofs_check._writers.retracing import UNREADABLE, _named_as_in
+from verify_rates.proofs_check._writers.retracing import UNREADABLE, OtherMethod, _named_as_in
 from verify_rates.proofs_check._writers.theorem_fields import (
     OF_LINKS,
     OF_THE_PROBLEM,
@@ -109,7 +109,7 @@ def require_subject(certificate: Data, statement: Callable[[], RateStatement]) -
         raise Refused(f"the method it names cannot be traced again: {error}") from None
     for name, value in again.items():
         if own[name] != value:
-            raise Refused(f"its field {name!r} is not that of {traced['about']['method']}")
+            raise OtherMethod(f"its field {name!r} is not that of {traced['about']['method']}")
     if "wider" in certificate.get(LEMMAS, {}):
         wider = subject_of_lemmas(certificate)
         require_subject(wider, lambda: statement_of(wider, first.question.method, first.question.measure))

@@ -13,7 +13,9 @@ from __future__ import annotations
 import hashlib
 import math
 import operator
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import Any, NamedTuple
@@ -33,6 +35,7 @@ FUNCTIONS: dict[str, Callable[..., Any]] = {name: getattr(operator, name) for na
 FUNCTIONS |= {"round": round, "floor": math.floor, "ceil": math.ceil, "trunc": math.trunc}
 FUNCTIONS |= {"item": operator.getitem, "tuple": lambda *items: items}
 DECISIONS = ("chance", "test", "pin")
+_ROOTS_STAY_DOUBLES = ContextVar("roots_stay_doubles", default=False)
 
 Hyper = Any  # a method's own NamedTuple of hyper-parameters
 State = Any  # a method's own NamedTuple of fields; each world has vectors of its own type
@@ -132,6 +135,7 @@ def interpret(paths: Sequence[tuple[Graph, list[Any]]], s: State, w: object, h: 
     """The next fields in the world ``w``.  ``paths`` has a graph for each way in which the coins may fall.
 
     A world on exact numbers has the function ``literal``, which turns a double of the step into one of its numbers.
+    A root is rounded once, and is such a number too.  So the weights ``r`` and ``1 - r`` add up to 1 exactly.
     """
     graph, numbers = paths[0]
     literal = getattr(type(w), "literal", None)
@@ -143,6 +147,8 @@ def interpret(paths: Sequence[tuple[Graph, list[Any]]], s: State, w: object, h: 
             if literal and op == "truediv" and type(operands[0]) is type(operands[1]) is int:
                 operands[0] = literal(operands[0])  # Python would round the quotient
             value = SMOOTH[op](*operands)
+            if literal and op == "pow" and isinstance(value, float) and not _ROOTS_STAY_DOUBLES.get():
+                value = literal(value)
         elif op == "field":
             value = getattr(s, attribute)
         elif op == "h":
@@ -164,6 +170,16 @@ def interpret(paths: Sequence[tuple[Graph, list[Any]]], s: State, w: object, h: 
             graph, numbers = paths[0]
         values.append(value)
     return [values[i] for i in graph.results]
+
+
+@contextmanager
+def roots_as_doubles() -> Iterator[None]:
+    """Round all arithmetic that follows a root, as the certificates up to version 1.9 did."""
+    token = _ROOTS_STAY_DOUBLES.set(True)
+    try:
+        yield
+    finally:
+        _ROOTS_STAY_DOUBLES.reset(token)
 
 
 def digest(graphs: Iterable[Graph]) -> str:

@@ -19,7 +19,10 @@ from verify_rates._arguments.userfile import local_sources
 from verify_rates.checks._base.declaration_checks import Broken, vouch
 from verify_rates.problems.base import FAMILIES
 from verify_rates.proofs_check._writers.certificates import confirm
+from verify_rates.proofs_check._writers.rate_certificates import certificate_of
+from verify_rates.proofs_check._writers.retracing import OtherMethod
 from verify_rates.solvers._kernels.cache_keys import values_key
+from verify_rates.solvers._tracing.graph import roots_as_doubles
 from verify_rates.solvers._tracing.side_effects import effects_of
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._symbolic.vectors.algebra import binary_literals, typed
@@ -181,6 +184,17 @@ def test_a_certificate_with_binary_constants_opens():
     with binary_literals():
         certificate = vr.certify(method, {"gamma": 1}, steps=1, n=1)
     assert "after 1 step" in confirm(certificate, method)
+
+
+@pytest.mark.slow
+def test_a_certificate_that_rounded_after_a_root_opens():
+    method = descent(lambda x, g, h, t: x - h.gamma**0.5 / 3 * g)
+    with roots_as_doubles():
+        earlier = certificate_of(vr.rate(method, {"gamma": 0.3}, mu=0.1, workers=1))
+    assert earlier["sha256"] != certificate_of(vr.rate(method, {"gamma": 0.3}, mu=0.1, workers=1))["sha256"]
+    assert confirm(earlier, method)
+    with pytest.raises(OtherMethod):
+        confirm(earlier, descent(lambda x, g, h, t: x - h.gamma**0.5 / 3.001 * g))
 
 
 def test_an_instance_with_full_gradients_replays():

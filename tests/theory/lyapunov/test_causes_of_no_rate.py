@@ -88,8 +88,9 @@ def test_weights_that_a_root_has_rounded_are_no_weight_decay():
         return vr.rate(Method("mixing", step, Model, Hyper), {"gamma": 0.1}, mu=0.1, workers=1)
 
     with pytest.raises(vr.Unsupported, match="only up to rounding"):
-        rate_with(lambda x, z, a: (x + a * z) / (1 + a))
-    assert rate_with(lambda x, z, a: x + a / (1 + a) * (z - x)).factor < 1
+        rate_with(lambda x, z, a: a**2 * x + (1 - 0.1) * z)
+    as_difference = rate_with(lambda x, z, a: x + a / (1 + a) * (z - x)).factor
+    assert rate_with(lambda x, z, a: (x + a * z) / (1 + a)).factor == as_difference < 1
 
 
 def test_a_refusal_says_that_it_is_one_and_what_to_do():

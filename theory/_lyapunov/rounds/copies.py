@@ -38,7 +38,7 @@ SENDS_MODEL = (
     "send a difference of models, and count a decay in L and mu"
 )
 ROUNDED_WEIGHTS = (
-    "the weights of the step's points add up to 1 only up to rounding, as after a square root; "
+    "the weights of the step's points add up to 1 only up to rounding, as if each is rounded by itself; "
     "write a weighted mean of x and z as x + c * (z - x)"
 )
 FROM_MINIMISER = "let the measure take distances from optimum(w)"
