@@ -25,7 +25,14 @@ BRANCHES = (
     "a step branches on a vector of the state; only numbers (hyper-parameters, t, chance) may decide what it does."
 )
 MULTIPLIES = "* and / take a vector and a number; for a product of two vectors write times(w, a, b) or divide(w, a, b)."
-MISUSES_MEASURED = "a step may only add and scale gap, sqnorm and inner, and compare them with require(w, a, '<=', b)."
+MISUSES_MEASURED = (
+    "a step may only add and scale gap, sqnorm and inner; to scale a vector by a norm, write a vr.Operator that "
+    "computes it, as the guide to methods shows."
+)
+TESTS_MEASURED = (
+    "a step cannot branch on gap, sqnorm or inner; to choose a vector by its norm, write a vr.Operator, as the guide "
+    "to methods shows; to state a condition for a proof, compare them with require(w, a, '<=', b)."
+)
 LOOPS = "a step cannot loop over a vector or a queue; read the items of a queue as q[k], for k in range(h.tau)."
 INDEXES = "a step cannot index a vector; part(w, v, k, count) gives a block of its coordinates."
 NUMPY = (
@@ -100,7 +107,7 @@ class Vector:
         return iter([self[k] for k in range(len(self))])
 
     def _tested(self, *_: object) -> NoReturn:
-        self.tracer.mistake(MISUSES_MEASURED if self.kind is MEASURED else BRANCHES)
+        self.tracer.mistake(TESTS_MEASURED if self.kind is MEASURED else BRANCHES)
 
     __bool__ = __eq__ = __ne__ = __lt__ = __le__ = __gt__ = __ge__ = _tested
     __hash__ = object.__hash__
@@ -142,7 +149,7 @@ class Vector:
     def __array_ufunc__(self, ufunc: Any, how: str, *operands: Any, **options: object) -> Vector:
         name = ufunc.__name__
         if how != "__call__" or options or name not in (*LINEAR_UFUNCS, "negative"):
-            self.tracer.mistake(NUMPY.format(name))
+            self.tracer.mistake(MISUSES_MEASURED if self.kind is MEASURED else NUMPY.format(name))
         return -self if name == "negative" else self.linear(LINEAR_UFUNCS[name], *operands)
 
     def linear(self, op: str, left: Any, right: Any) -> Vector:

@@ -1,6 +1,7 @@
 """A run without a bound says why in plain words, and names a variant only if that has a bound."""
 
 import math
+from dataclasses import dataclass
 from typing import NamedTuple
 
 import numpy as np
@@ -10,6 +11,7 @@ from shipped import shipped
 import verify_rates as vr
 from verify_rates._experiment.runs import first_step, setup_of
 from verify_rates._guarantees.proofs.variants import Variant, nearest_variant
+from verify_rates.solvers.method import Method
 from verify_rates.solvers.methods._remarks import Remark
 
 pytestmark = pytest.mark.slow
@@ -107,3 +109,32 @@ def test_salientgrads_asks_for_a_start_only_if_it_needs_one(x0, prove):
 def test_every_declared_variant_exists():
     specs = [spec for method in shipped().values() if (spec := Remark.NEAREST_VARIANT.of(method))]
     assert specs and all(spec.partition("(")[0] in shipped() for spec in specs)
+
+
+@dataclass(frozen=True)
+class SquaredNormOfRow(vr.Operator):
+    def apply(self, v):
+        return np.ones_like(v) * (v * v).sum(axis=-1, keepdims=True)
+
+
+@pytest.mark.parametrize("rate", [{}, {"gamma": 0.1}], ids=["open", "given"])
+def test_only_a_step_of_adams_form_is_explained_by_adam(rate):
+    def normalised(s, w, h, t):
+        g = vr.mean(w, vr.grad(w, s.x))
+        return State(s.x - h.gamma * vr.divide(w, g, vr.sqrt(w, SquaredNormOfRow()(w, g))))
+
+    why = answer_to(Method("normalised", normalised, State, Hyper), hyper=rate).why
+    assert why.startswith("the proofs") and "Adam" not in why
+    assert "Adam can settle" in answer_to("adam", hyper=rate).why
+
+
+@pytest.mark.parametrize(
+    "use", [lambda g, r: g / (1 + r) ** 0.5, lambda g, r: g / np.sqrt(r), lambda g, r: g if r < 1 else 0 * g]
+)
+def test_a_step_that_needs_a_norm_is_sent_to_an_operator(use):
+    def step(s, w, h, t):
+        g = vr.mean(w, vr.grad(w, s.x))
+        return State(s.x - h.gamma * use(g, vr.sqnorm(w, g)))
+
+    with pytest.raises(vr.UsageError, match=r"norm, write a vr\.Operator"):
+        vr.simulate(Method("adaptive", step, State, Hyper), PROBLEM, {"gamma": 0.1}, steps=2)

@@ -38,8 +38,12 @@ OPERATIONS = NEVER_COVERED | {
     "times": "this entrywise product",
     "total": "a sum over the workers in place of their mean",
 }
-ROOTS_ARE_WEAK = "the proofs are too weak to choose a learning rate for a step that takes roots, as Adam does"
+ROOTS_ARE_WEAK = "the proofs are too weak to choose a learning rate for a step that takes roots"
 ADAM_CAN_STALL = "with skewed noise, Adam can settle away from the minimiser"
+
+
+class UnmetByAdam(UnmetByMethod):
+    """The model learns of f only through Adam's quotient."""
 
 
 class MissingBound(NamedTuple):
@@ -63,7 +67,7 @@ def explain_refusal(setup: Setup, refusal: Exception) -> str:
     if uncovered := words & NEVER_COVERED.keys():
         return Remark.NO_RATE.of(setup.method) or _explain_operation(min(uncovered))
     if not isinstance(refusal, Unsupported):
-        return with_remark(text, setup, otherwise=ADAM_CAN_STALL if "sqrt" in words else "")
+        return with_remark(text, setup, otherwise=ADAM_CAN_STALL if isinstance(refusal, UnmetByAdam) else "")
     if not refusal._operation:
         return with_remark(f"the proofs do not cover this case ({text})", setup)
 
