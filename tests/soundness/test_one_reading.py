@@ -188,13 +188,13 @@ def test_a_certificate_with_binary_constants_opens():
 
 @pytest.mark.slow
 def test_a_certificate_that_rounded_after_a_root_opens():
-    method = descent(lambda x, g, h, t: x - h.gamma**0.5 / 3 * g)
+    method = descent(lambda x, g, h, t: x - h.gamma**0.5 / 7 * g)
     with roots_as_doubles():
         earlier = certificate_of(vr.rate(method, {"gamma": 0.3}, mu=0.1, workers=1))
     assert earlier["sha256"] != certificate_of(vr.rate(method, {"gamma": 0.3}, mu=0.1, workers=1))["sha256"]
     assert confirm(earlier, method)
     with pytest.raises(OtherMethod):
-        confirm(earlier, descent(lambda x, g, h, t: x - h.gamma**0.5 / 3.001 * g))
+        confirm(earlier, descent(lambda x, g, h, t: x - h.gamma**0.5 / 7.001 * g))
 
 
 def test_an_instance_with_full_gradients_replays():
