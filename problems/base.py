@@ -115,6 +115,7 @@ class Problem(abc.ABC):
     scale: float = 0.0
     worker_weights: np.ndarray | None = field(init=False, default=None, repr=False)  # n p_i, unless all are equal
     _accumulates = False  # its batch stands for several smaller ones, and may be drawn in a faster way
+    _minimiser_error = 0.0  # bounds the distance from x_star to a true minimiser; ``_constants`` sets it if it searches
 
     @one_thread()
     def __post_init__(self) -> None:
@@ -367,7 +368,7 @@ class Family(Problem):
         has_test_data = not isinstance(options.get("held_out"), float | None)
         if not is_built_in or has_test_data or os.path.exists(str(options["data"])):
             return None
-        kept = ("constants", "start", "_accumulates", "_as_given")
+        kept = ("constants", "_minimiser_error", "start", "_accumulates", "_as_given")
         return partial(type(self), **options), (), {name: vars(self)[name] for name in kept if name in vars(self)}
 
     @abc.abstractmethod

@@ -14,9 +14,10 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, found, nearest
+from verify_rates.problems._minimisers import minimiser_error
 from verify_rates.problems._sums.members import CLASSES, member, tilted
 from verify_rates.problems._sums.terms import TERMS, Term, affine, root
-from verify_rates.problems._sums.zeros import zero_of
+from verify_rates.problems._sums.zeros import ROUNDING, Zero, radius_of, residual_of, zero_of
 from verify_rates.problems.base import _LATER_NAMES, number
 from verify_rates.solvers._sums import Written, objective_of, terms_of
 from verify_rates.solvers._worker_weights import require_equal_workers
@@ -29,7 +30,6 @@ with later():
 OPTIONS = ("n", "d", "seed", "data", "objective", "zeta2_star", "sigma2")
 DIMENSION = 10  # where no term has its own
 MOST_ENTRIES = 10**7  # n d^2, the size of random members
-ROUNDING = 1e-14  # of the least value, relative
 
 
 class Sum:
@@ -46,6 +46,8 @@ class Sum:
 
     ``terms`` has a list for every name, with one item for each worker or one for all.
     """
+
+    _minimiser_error = 0.0  # as in ``Problem``
 
     @one_thread()
     def __init__(self, given: Any, families: Iterable[str], get_problem: Callable[..., Any], **options: Any) -> None:
@@ -171,7 +173,10 @@ class Sum:
     @one_thread()
     def constants(self) -> Constants:
         if self.base and self.objective == [self.first]:
-            return self.base.constants
+            constants = self.base.constants
+            self._minimiser_error = minimiser_error(self.base)
+            return constants
+        residual, self._minimiser_error = self._errors_of_solution()
         own, x = self.terms[self.first], self.solution[0] if self.solution else None
         L, mu = max(term.L for term in own), min(term.mu for term in own)
         first = (
@@ -180,19 +185,38 @@ class Sum:
             else Constants(L, L, mu, mu, self.sigma2, self.sigma2, None, None, (0, 0), None, True)
         )
         zeta2 = float(np.sum(self._deviations(*self.solution) ** 2)) / self.n if self.solution else None
+        if zeta2 and self.base:  # random members are tilted until they have the zeta2 that was asked for
+            zeta2 = self._widen_heterogeneity(zeta2)
+        f_star = self._least_value(x, residual * self._minimiser_error)
         noise = first.sigma2_sup if first.sigma2_star == first.sigma2_sup else None  # that of batches depends on x*
         convex = all(term.within("convex") for terms in self.terms.values() for term in terms)
-        return first._replace(
-            sigma2_star=noise, zeta2_star=zeta2, f_star=self._least_value(x), x_star=x, convex=convex, mu_pl=None
-        )
+        return first._replace(sigma2_star=noise, zeta2_star=zeta2, f_star=f_star, x_star=x, convex=convex, mu_pl=None)
 
-    def _least_value(self, x: np.ndarray | None) -> tuple[float, float]:
+    def _errors_of_solution(self) -> tuple[float, float]:
+        """Return bounds on the gradient at the computed x*, and on its distance to the true one."""
+        if self.solution is None:
+            return 0.0, 0.0
+        x, gradients = self.solution
+        terms, weights = self._weighted(dict.fromkeys(self.objective, 1.0))
+        zero = Zero(x, [row for name in self.objective for row in gradients[name]])
+        return residual_of(terms, weights, zero), radius_of(terms, weights, zero)
+
+    def _widen_heterogeneity(self, zeta2: float) -> float:
+        """Allow for what the workers' smooth terms change between the computed x* and the true one."""
+        first = self.base.constants
+        own = [self.terms[name] for name in self.objective if name != self.first and len(self.terms[name]) > 1]
+        slopes = [first.L_max, *(max(term.L for term in terms) for terms in own)]
+        widened = (math.sqrt(zeta2) + sum(filter(math.isfinite, slopes)) * self._minimiser_error) ** 2
+        return widened if own or first.zeta2_sup is None else min(widened, first.zeta2_sup)
+
+    def _least_value(self, x: np.ndarray | None, descent: float) -> tuple[float, float]:
+        """By convexity, f* is at most ``descent`` below the value at x."""
         terms = self._weighted(dict.fromkeys(self.objective, 1.0))[0]
         if not all(term.value for term in terms):
             return -math.inf, math.inf
         if x is not None:
             room = ROUNDING * sum(abs(self.value_of(name, x)) for name in self.objective)
-            return self.value(x) - room, self.value(x) + room
+            return self.value(x) - room - descent, self.value(x) + room
         known = self.problems == [self.base] and self.first in self.objective and not any(term.own for term in terms)
         if known and not self.base.constants.convex:  # our other terms are at least 0
             return self.base.constants.f_star[0], self.value(self.start)

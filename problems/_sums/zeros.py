@@ -15,6 +15,8 @@ ACCEPTED = (
     1e-13  # the last move, relative to the size of the point; the iteration goes on while rounding lets it improve
 )
 PATIENCE = 50  # steps without improvement
+ROUNDING = 1e-14  # of a value or a gradient, relative to the sizes from which it is computed
+SETTLED = 1e-9  # the relative error of an accepted point at the slowest rate that gets there
 
 
 class Zero(NamedTuple):
@@ -22,6 +24,30 @@ class Zero(NamedTuple):
 
     x: np.ndarray
     gradients: list[np.ndarray]
+
+
+def residual_of(terms: Sequence[Term], weights: Sequence[float], zero: Zero) -> float:
+    """Return a bound on the length of the weighted gradients' sum at the point, with their rounding errors."""
+    length = float(np.linalg.norm(zero.x))
+    total, size = np.zeros_like(zero.x), 0.0
+    for term, weight, found in zip(terms, weights, zero.gradients, strict=True):
+        is_lipschitz = term.within("lipschitz_operator")
+        gradient = term.gradient(zero.x) if is_lipschitz and term.gradient else found
+        total += weight * gradient
+        size += weight * (float(np.linalg.norm(gradient)) + (term.L if is_lipschitz else 1.0) * length)
+    return float(np.linalg.norm(total)) + ROUNDING * size
+
+
+def radius_of(terms: Sequence[Term], weights: Sequence[float], zero: Zero) -> float:
+    """Return how far the point may be from a true zero.
+
+    Strong monotonicity proves this, if at most one term has corners.  The subgradients of several such terms belong to
+    slightly different points.  There, and without strong monotonicity, we must trust that the iteration has settled.
+    """
+    mu = sum(weight * term.mu for term, weight in zip(terms, weights, strict=True))
+    radius = residual_of(terms, weights, zero) / mu if mu > 0 else 0.0
+    is_proved = mu > 0 and sum(not term.within("lipschitz_operator") for term in terms) <= 1
+    return radius if is_proved else max(radius, SETTLED * float(np.linalg.norm(zero.x)))
 
 
 def zero_of(terms: Sequence[Term], weights: Sequence[float], start: np.ndarray) -> Zero | None:

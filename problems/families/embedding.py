@@ -144,6 +144,7 @@ class Embedding(Family):
     def _constants(self) -> Constants:
         total, all_ = self.counts.sum(axis=0), self.n * self.m
         x, moved = self._minimiser()
+        self._minimiser_error = moved
         slack = gamma(all_ * self.width + 16)
         value = self.value(x)
         L_max, L = (up(float(c.max()) + self.lam, 3) for c in (self.counts / self.m, total / all_))

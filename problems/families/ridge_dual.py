@@ -125,6 +125,7 @@ class RidgeDual(Sharded):
         x = self._minimiser()
         error = self._error(x)
         norm = up((float(np.linalg.norm(self._full(x, np).mean(axis=0))) + error) * (1 + gamma(N + 4)))
+        self._minimiser_error = up(norm / mu)
         value, slack = self.value(x), self._value_error(x)
         L_max = up(high + self.n / N, 8)
         return Constants(

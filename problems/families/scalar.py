@@ -122,6 +122,10 @@ class Huber(Shifted):
         )
         residual = 0.0 if self._alike else np.abs(g.mean(axis=0)) + error
         width = np.ptp(self._shifts, axis=0) * (1 + 2 * U)  # a minimiser lies between the shifts
+        # Without mu, the mean derivative has at least this slope, unless it is a multiple of curve c/n.
+        least_slope = self.mu or self._curve / self.n
+        apart = np.minimum(residual / least_slope, width)
+        self._minimiser_error = float(np.linalg.norm(apart)) * (1 + gamma(self.d + 8))
         high = self.value(x) * (1 + gamma(self.n * self.d + 12))
         low = self.value(x) * (1 - gamma(self.n * self.d + 12)) - float(np.sum(residual * width)) * (
             1 + gamma(self.d + 4)

@@ -29,6 +29,7 @@ from verify_rates._support.significant_digits import round_towards
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, nearest, whole
 from verify_rates.problems import get_problem
+from verify_rates.problems._minimisers import widen_distance
 from verify_rates.solvers._engine.arrays import state_of, world_of
 from verify_rates.solvers._engine.run import make_plan
 from verify_rates.solvers._specs import split_spec
@@ -367,6 +368,10 @@ class Task:
         return np.zeros(self.problem.d) if self._x_star.any() else np.ones(self.problem.d)
 
     @property
+    def _first_error(self) -> float:
+        return math.dist(self._x0, self._x_star) ** 2
+
+    @property
     def has_constants(self) -> bool:
         """Whether bounds on the noise and the heterogeneity are known."""
         c = self.problem.constants
@@ -376,7 +381,6 @@ class Task:
     def constants(self) -> Constants:
         """A class that holds the problem.  Where the noise has no bound, that at the minimiser guides the runs."""
         c = self.problem.constants
-        D = math.dist(self._x0, self._x_star) ** 2
         sigma2 = c.sigma2_sup if self.has_constants else c.sigma2_star
         return Constants(
             n=self.problem.n,
@@ -384,8 +388,8 @@ class Task:
             mu=_rounded(c.mu_min, ROUND_FLOOR),
             sigma2=_rounded(sigma2) if sigma2 and math.isfinite(sigma2) else 0.0,
             zeta2_star=_rounded(c.zeta2_star) if c.zeta2_star and self.has_constants else 0.0,
-            D=D,
-            target=self.share * D,
+            D=widen_distance(self.problem, self._first_error),
+            target=self.share * self._first_error,
         )
 
     def _with(self, constants: Constants) -> Task:
@@ -467,7 +471,7 @@ class Task:
                     world.t = t
                     state = world.step(plan.method, state, plan.hyper(0))
                 model = np.atleast_2d(state.x).mean(axis=0)
-                share = np.sum((model - self._x_star) ** 2) / self.constants.D
+                share = np.sum((model - self._x_star) ** 2) / self._first_error
                 if not self.share < share < DIVERGED:
                     return k + 1 if share <= self.share else None
         return None

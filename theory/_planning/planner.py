@@ -57,6 +57,7 @@ from verify_rates.theory.claims import Claim, _is_about, _refuse_namesake, claim
 
 with later():
     from verify_rates.problems import get_problem
+    from verify_rates.problems._minimisers import distance_bound
     from verify_rates.theory._planning.problems import require_covered, require_plannable
 
 if TYPE_CHECKING:
@@ -406,7 +407,7 @@ def problem_constants(problem: Problem, claim: Claim | None = None) -> dict[str,
         "zeta2_star": c.zeta2_star,
     }
     found |= {"F0": made.value(x0) - c.f_star[0], "G0": float(np.sum(made.grads(x0).mean(axis=0) ** 2))}
-    found |= {"R2": float(np.sum(np.asarray(c.x_star) ** 2))} if c.x_star is not None else {}
+    found |= {"R2": distance_bound(made, x0)}
     return {k: float(v) for k, v in found.items() if v is not None and math.isfinite(v)}
 
 

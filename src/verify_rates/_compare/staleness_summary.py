@@ -72,7 +72,7 @@ def measure_shift(fractions: np.ndarray, task: Task) -> float:
     L, mu, x_star = task.values["L"], task.values["mu"], np.asarray(task.problem.constants.x_star)
     weights = fractions * weights_of(task.problem)
     momentum = (math.sqrt(L) - math.sqrt(mu)) / (math.sqrt(L) + math.sqrt(mu))
-    first_error = task.values["D"]  # the squared distance from the start to x*
+    first_error = task.first_distance
     negligible = TOLERANCE**2 * math.sqrt(task.target * first_error)  # a distance far below that of the target
     x = lookahead = x_star
     for _ in range(MAX_DESCENTS):

@@ -29,8 +29,9 @@ from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS
 from verify_rates.checks._base.records import Values
 from verify_rates.checks._by_runs.membership import other_constant, other_letter
 from verify_rates.checks._by_runs.parabolas import needs_start
-from verify_rates.checks._by_runs.runs import constants_of
+from verify_rates.checks._by_runs.runs import constants_of, letters_of_start
 from verify_rates.errors import Unsupported, UsageError, found, whole
+from verify_rates.problems._minimisers import widen_distance
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers._sampling import SAMPLING_WORDS
 from verify_rates.solvers._start_and_rounds import possible_words
@@ -143,7 +144,8 @@ def _bound_by_steps(claim: Claim, setup: Setup) -> Callable[[int], float]:
     try:
         if isinstance(setup.compressor, TwoWay):
             raise UsageError(ONLY_ONE)
-        letters = constants_of(claim, setup.problem, setup.compressor, setup.topology) | _letters_of_start(setup)
+        letters = constants_of(claim, setup.problem, setup.compressor, setup.topology)
+        letters |= letters_of_start(setup.problem, setup.x0)
         if isinstance(claim, ProvedClaim) and (unmet := unmet_clause(claim.clauses, setup)):
             raise NotApplicable(unmet)
         letters |= _letter_of_sample(claim, setup)
@@ -174,7 +176,8 @@ def _start(claim: Claim, setup: Setup) -> float:
         raise Unmet(f"its initial quantity is a function of {', '.join(letters)}, and only `check` tests such claims")
     first_step = repeated(setup, steps=1, measure=claim.initial, every=1, seeds=[0])
     (initial_values,) = first_step.values.values()
-    return float(initial_values[0, 0])
+    V0 = float(initial_values[0, 0])
+    return widen_distance(setup.problem, V0) if claim.initial == "distance" else V0
 
 
 def _multiple(claim: Claim, setup: Setup, values: Values) -> Values:
@@ -187,16 +190,6 @@ def _multiple(claim: Claim, setup: Setup, values: Values) -> Values:
     if isinstance(at_one, list) or not at_one:
         return {}
     return {name: float(f"{setup.hyper['gamma'] / at_one:.{SAME_DIGITS}g}")}
-
-
-def _letters_of_start(setup: Setup) -> dict[str, float | None]:
-    problem = setup.problem
-    x_star = problem.constants.x_star
-    return {
-        "F0": problem.value(setup.x0) - problem.constants.f_star[0],
-        "R2": None if x_star is None else float(np.sum((setup.x0 - x_star) ** 2)),
-        "G0": float(np.sum(problem.grads(setup.x0).mean(axis=0) ** 2)),
-    }
 
 
 def _bound(claim: Claim, setup: Setup, letters: dict[str, float | None], V0: float | None, N: int) -> float:

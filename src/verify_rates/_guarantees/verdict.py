@@ -32,6 +32,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates._support.lists import counted
 from verify_rates._support.progress import doing
 from verify_rates.checks._base.statistics import e_value
+from verify_rates.problems._minimisers import describe_rough_minimiser
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.compressors._precision import FLOAT64
@@ -147,7 +148,8 @@ class BoundOnRuns:
             return None
         subject = self.name[0].upper() + self.name[1:]
         if self.bound[lowest] < first or first <= 0:
-            return Finding(Verdict.INCONCLUSIVE, f"{subject} cannot be tested, since rounding hides the initial error.")
+            cause = describe_rough_minimiser(setup_of(self.history).problem) or "rounding hides the initial error"
+            return Finding(Verdict.INCONCLUSIVE, f"{subject} cannot be tested, since {cause}.")
         numbers = (
             f"its lowest value within these runs is {self.bound[lowest]:.3g}, against an initial error of {first:.3g}"
         )

@@ -258,7 +258,8 @@ class Runner:
     def first_error(self, task: Task) -> float:
         """Return the error at the start.  If it is not among the task's constants, a run of one step records it."""
         if not (size_of(self.measure) or self.measure == task.error):
-            return task.values[MEASURES[self.measure_name].first_symbol]
+            symbol = MEASURES[self.measure_name].first_symbol
+            return task.first_distance if symbol == "D" else task.values[symbol]
 
         def measure_at_start() -> list[float]:
             options = {"x0": task.start, "measures": [self.measure], "engine": "numpy"}

@@ -11,6 +11,7 @@ import sympy as sp
 
 from verify_rates.checks._base.ignored_symbols import ROUNDED
 from verify_rates.errors import UsageError
+from verify_rates.problems._minimisers import minimiser_error
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation.numbers import number
@@ -103,7 +104,7 @@ def _size_of_minimiser(problem: Oracle) -> float:
 def _accuracy_on_sum(problem: Oracle, value: float, measure: str, drift: float) -> float:
     """The solution of a sum comes from an iteration, so it gets more room than rounding needs."""
     slope = 1.0 if measure == "distance" else max(1.0, slope_of(problem))
-    error = slope * (OF_A_SUM * _size_of_minimiser(problem) + drift)
+    error = slope * (max(OF_A_SUM * _size_of_minimiser(problem), minimiser_error(problem)) + drift)
     least_value, most_value = problem.constants.f_star
     if measure == "distance" or not math.isfinite(least_value):
         return _of_square(value, error)

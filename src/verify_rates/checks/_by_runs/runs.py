@@ -45,6 +45,7 @@ from verify_rates.checks._by_runs.membership import letters_of_terms, other_clas
 from verify_rates.checks._by_runs.signs import never_negative
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem, problems
+from verify_rates.problems._minimisers import distance_bound, widen_distance
 from verify_rates.problems._sums.terms import TERMS, Term
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._sums import names_in_problem
@@ -267,11 +268,11 @@ def _of_compressor(claim: Claim, compressor: Compressor, d: int) -> dict[str, fl
 
 
 def letters_of_start(problem: Oracle, x0: np.ndarray) -> dict[str, float | None]:
-    """F0, R2 and G0.  F0 takes the lower end of f*, so that no bound is too small by the width of that interval."""
-    least_value, x_star = problem.constants.f_star[0], problem.constants.x_star
+    """F0, R2 and G0.  F0 and R2 allow for the errors of f* and x*, so that no bound is too small."""
+    least_value = problem.constants.f_star[0]
     return {
         "F0": problem.value(x0) - least_value if math.isfinite(least_value) else math.inf,
-        "R2": None if x_star is None else float(np.sum((x0 - x_star) ** 2)),
+        "R2": distance_bound(problem, x0),
         "G0": float(np.sum(problem.grads(x0).mean(axis=0) ** 2)),
     }
 
@@ -387,7 +388,7 @@ def execute(made: Point) -> Trials:
     return Trials(
         values=candidates[np.argmin(candidates.mean(axis=1))],
         candidates=candidates,
-        V0=None if start is None else _start_value(history.values[start.__name__][0], made["initial"]),
+        V0=None if start is None else _start_value(history.values[start.__name__][0], made),
         size=float(np.max(np.abs(along[:, 0]))),
         engine=engine,
     )
@@ -441,9 +442,11 @@ def _start_measure(initial: str | None) -> Measure | None:
     return measure_from("function_gap" if initial == "gap_to_last" else initial)
 
 
-def _start_value(along: np.ndarray, initial: str) -> float:
+def _start_value(along: np.ndarray, made: Point) -> float:
     """V0: the claim's initial measure at the start, less its last value for ``gap_to_last``."""
-    return float(along[0] - along[-1]) if initial == "gap_to_last" else float(along[0])
+    if made["initial"] == "distance":
+        return widen_distance(problem_of(made["problem"]), float(along[0]))
+    return float(along[0] - along[-1]) if made["initial"] == "gap_to_last" else float(along[0])
 
 
 # --- the check ---
