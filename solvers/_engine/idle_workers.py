@@ -21,6 +21,7 @@ from verify_rates.solvers._word_traits import traits_on
 
 # A worker's row of the result depends on its own rows alone.
 _ROW_BY_ROW = frozenset({"add", "sub", "mul", "truediv", "neg", "sqrt", "times", "divide", "grad", "full_grad"})
+_PARTIAL = frozenset({"truediv", "divide", "sqrt"})  # not defined for every value of their last argument
 
 
 def idle_round(plan: Plan) -> int:
@@ -59,18 +60,29 @@ def _draws_once(paths: list[Path]) -> bool:
 
 
 def _discards(paths: list[Path], fields: tuple[str, ...]) -> bool:
-    """Whether nothing wrong reaches another worker, the server or the next round."""
+    """Whether nothing wrong reaches another worker, the server or the next round.
+
+    A factor 0 discards only what is finite.  Without its gradient, a worker's quotient may be 0/0, as in AdaGrad.
+    """
     wrong_fields: set[str] = set()
+    undefined_fields: set[str] = set()
     for graph, numbers in paths:
         wrong: set[int] = set()
+        undefined: set[int] = set()
         for k, node in enumerate(graph.nodes):
             constants = [numbers[a] for a in node.args if graph.nodes[a].type is NUMBER and not graph.reads[a]]
-            if node.op == "sample" or (node.op == "mul" and 0 in constants):
+            reads_undefined = not undefined.isdisjoint(node.args)
+            if node.op == "sample" or (node.op == "mul" and 0 in constants and not reads_undefined):
                 continue
             reads_wrong = not wrong.isdisjoint(node.args)
             if reads_wrong and node.op not in _ROW_BY_ROW:
                 return False
             if reads_wrong or node.op == "grad" or (node.op == "field" and node.value in wrong_fields):
                 wrong.add(k)
-        wrong_fields = {name for name, result in zip(fields, graph.results, strict=False) if result in wrong}
+            leaves_domain = node.op in _PARTIAL and node.args[-1] in wrong
+            if reads_undefined or leaves_domain or (node.op == "field" and node.value in undefined_fields):
+                undefined.add(k)
+        results = list(zip(fields, graph.results, strict=False))
+        wrong_fields = {name for name, result in results if result in wrong}
+        undefined_fields = {name for name, result in results if result in undefined}
     return not wrong_fields

@@ -125,6 +125,34 @@ def test_nobody_is_idle_in_a_step_that_needs_all_workers(step):
     assert not make_plan(method, problem(), {"gamma": 0.1}, 20, sampled=DRAWN).idle_round
 
 
+class AdaptiveState(NamedTuple):
+    x: vr.PerWorker
+    y: vr.Shared
+    m: vr.PerWorker
+    v: vr.PerWorker
+
+
+def local_adagrad(s, w, h, t):
+    g = vr.grad(w, s.x)
+    v = s.v + vr.times(w, g, g)
+    m = 0.5 * s.m + vr.divide(w, g, vr.sqrt(w, v))
+    x, y = s.x - h.gamma * m, s.y
+    if (t + 1) % 3 == 0:
+        y = y + vr.mean(w, vr.sample(w, x - vr.spread(w, y), DRAWN / N)) * N / DRAWN
+        x, m, v = vr.spread(w, y), 0 * m, 0 * v
+    return AdaptiveState(x, y, m, v)
+
+
+@pytest.mark.parametrize("engine", ["numpy", pytest.param("numba", marks=pytest.mark.slow)])
+def test_a_worker_that_is_not_drawn_divides_no_zero_by_zero(engine):
+    method = vr.method(state=AdaptiveState, hyper=Hyper, start=("x", "y"), rounds=lambda h: 3)(local_adagrad)
+    task = get_problem("logistic", lam=0.01, batch=4, n=N)
+    options = {"steps": 9, "sampled": DRAWN, "measures": "loss", "engine": engine}
+    each_step, each_round = (simulate(method, task, {"gamma": 0.05}, every=every, **options) for every in (1, 3))
+    assert not each_round.diverged.any()
+    np.testing.assert_array_equal(each_round.final["y"], each_step.final["y"])
+
+
 def test_nobody_is_idle_if_every_step_is_measured():
     assert not make_plan("fedavg", problem(), SAMPLED, 20, sampled=DRAWN, track="best").idle_round
 
