@@ -43,7 +43,7 @@ ANSWERS = {  # each command with the pattern of its first line
     f"rate gd gamma=0.1 --functions smooth {NOISY} --formula": r"Proved for gd, for 0 < gamma <= ",
     f"rate gd gamma=0.1 --mu 0.1 {NOISY} --formula --target 0.1 {LINK}": r"Proved for gd, for 0 < mu <= L and ",
     "tune gd --mu 0.1": r"gd at gamma = 1\.818",
-    "guarantee gd --over lr=0.5|1 --steps 20": "Passed: in each of 2 settings",
+    "guarantee gd --over lr=0.5|1 --steps 20": "Test of the bounds: passed",
     "simulate local_sgd H=4 gamma=1/L --data digits --workers 4 --steps 20 --seeds 2": "local_sgd: function_gap goes",
     "simulate gd gamma=0.5 --problem quadratic(n=2,mu=0.1,sigma2=1) --steps 20 --guarantee": ".*: the .*proved bound",
     f"timeline diloco H=20 tau=1 --workers 4 {LINK}": r"diloco: [\d.]+ s per step",

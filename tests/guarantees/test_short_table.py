@@ -120,5 +120,5 @@ def test_of_the_remarks_on_a_bound_only_the_reason_is_in_the_short_answer(make_s
 def test_only_a_bound_that_reaches_the_target_later_makes_the_runs_too_short(sigma2, is_short):
     e = vr.Experiment("delayed_sgd(tau=2)", f"quadratic(n=2, sigma2={sigma2})", steps=3, measure="distance")
     printed = str(vr.guarantee(e, over={"lr": [0.05]}))
-    assert printed.startswith("Inconclusive: the runs are too short to test these bounds.") == is_short
+    assert printed.startswith("Test of the bound: inconclusive. The runs are too short for it") == is_short
     assert ("The bound is too loose to test." in printed) != is_short

@@ -141,7 +141,7 @@ def test_an_interrupt_keeps_the_finished_settings(monkeypatch):
     assert (done.exit_code, data["verdict"], data["unfinished"]) == (130, "inconclusive", ["lr=1"])
     assert data["runs"]["lr=0.5"]["network"]["latency"] == "3" and "read as 3 seconds" in data["warnings"][0]
     text = " ".join(CliRunner().invoke(main, "guarantee gd --over 'lr=0.5|1' --steps 9").stdout.split())
-    assert "1 of 2 settings pass the test of a proved bound, with 1 left untested." in text
+    assert "1 of 2 settings pass, with 1 left untested." in text
 
 
 def test_a_full_disk_is_no_internal_error(tmp_path):

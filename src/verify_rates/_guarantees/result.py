@@ -17,6 +17,7 @@ from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import experiment_of, run, setup_of
 from verify_rates._experiment.times import Times, first_error, share_of
 from verify_rates._guarantees.claim_bounds import ProvedClaim
+from verify_rates._guarantees.covered_run import CLEARLY_BELOW
 from verify_rates._guarantees.grid import Setting, short_name
 from verify_rates._guarantees.proofs.probe import Probe
 from verify_rates._guarantees.proofs.reasons import MissingBound
@@ -200,6 +201,12 @@ class Guarantee(Told):
         if self.rate is None or (target := share * first_error(self.history, self.measure)) <= 0:
             return math.inf
         return self.rate.rounds_to(target, self.start) * self.rate.steps_per_round
+
+    @property
+    def _steps_to_test(self) -> float:
+        """The steps after which one of its bounds is below the initial error, so that runs can pass; inf if none is."""
+        bounded = [self._leading] if self._probe else filter(None, [self, self.averaged])
+        return min(one._proved_steps(CLEARLY_BELOW) for one in bounded)
 
     @property
     def _leading(self) -> Guarantee:

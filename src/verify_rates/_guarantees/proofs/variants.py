@@ -12,12 +12,14 @@ from verify_rates.solvers.methods._remarks import Remark
 
 
 class Variant(NamedTuple):
-    """A method whose checked bound reaches the target of the user's task.  ``values`` are those beside its defaults."""
+    """A method whose checked bound reaches the ``target`` on the same task.  ``values`` are no defaults."""
 
     method: str
     values: dict[str, float]
     rate_name: str
     learning_rate: float
+    measure: str = ""  # of the bound
+    target: str = "the target"
 
     @classmethod
     def of(cls, setup: Setup, rate_name: str, learning_rate: float) -> Variant:
@@ -33,7 +35,7 @@ class Variant(NamedTuple):
     @property
     def sentence(self) -> str:
         rate = f"{self.rate_name} = {self.learning_rate:g}"
-        return f"The variant {self.spec} has a bound that reaches the target, at {rate}"
+        return f"The variant {self.spec} has a bound that reaches {self.target}, at {rate}"
 
 
 def nearest_variant(setup: Setup) -> Setup | None:

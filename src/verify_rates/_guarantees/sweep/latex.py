@@ -9,6 +9,7 @@ from typing import NamedTuple
 from verify_rates._experiment.costs import Cost
 from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.sweep.changed_values import list_surprises_of_bound
 from verify_rates._guarantees.sweep.names import (
     Labels,
     format_last_value,
@@ -23,6 +24,7 @@ from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.remarks import name_of_rival
 from verify_rates._guarantees.sweep.standings import LAST, group_by_place, list_leaders, unit_of_budget, units_to_print
+from verify_rates.theory._typeset.captions import equation
 from verify_rates.theory._typeset.result_table import (
     MISSING,
     Cell,
@@ -160,6 +162,8 @@ def _make_entries(columns: Sequence[Column], names: Mapping[str, str], *, is_tun
             cost = first.checked.costs.get(kind)
             if cost and math.isfinite(cost.steps) and first.checked.measure == first.measure:
                 bounds[kind] = [Cell(one.write(one.race[index].checked.costs[kind])) for one in columns]
+        if bounds and (values := [equation(one, first.checked.values[one]) for one in list_surprises_of_bound(first)]):
+            label += f" ({'proved for ' if first.was_tuned else ''}{', '.join(values)})"
         yield Entry(label, cells, bounds)
 
 

@@ -55,7 +55,8 @@ class Checked:
     Attributes
     ----------
     take : whether their error is that of the ``LAST_ITERATE``, or its ``MEAN`` or ``WEIGHTED_MEAN``.
-    costs : until the target: "simulated" and "proved", and where they are known "expected", "predicted" and "claimed".
+    target : a fraction of the initial error, or an accuracy.
+    costs : until that target: "simulated" and "proved", and where they are known "expected", "predicted" and "claimed".
         The simulated one is inf if the runs diverge, and NaN if they only end before they arrive.
     shown : the kinds among these that a table shows.
     steps : the length of the runs.
@@ -66,6 +67,7 @@ class Checked:
 
     measure: str
     take: str
+    target: float
     values: Values
     costs: Mapping[str, Cost]
     shown: Sequence[str]
@@ -118,6 +120,8 @@ class Record:
     target : a fraction of the initial error, or an accuracy.
     model_size : that of the timed model, whose bits are counted; empty without a network.
     network : phrases on all that the seconds assume, but for what the sweep varies; none without a network.
+    objective : if the target is an accuracy, ``checked`` has only runs, and this has the bound on the training error.
+    steps_to_test : if the runs are too short to test the bound, the steps that would do; else NaN.
     tuned : None if no tuning was asked for.
     last : the values after the steps that the user has given, by their measures.
     spent : what these steps cost; None without them.
@@ -138,11 +142,18 @@ class Record:
     network: Sequence[str]
     verdict: Verdict
     checked: Checked
+    objective: Checked | None
+    steps_to_test: float
     tuned: Tuned | None
     caveats: Sequence[Caveat]
     last: Mapping[str, LastValue]
     spent: Cost | None
     leads_with_last: bool
+
+    @property
+    def bounded(self) -> Checked:
+        """That which has the bound, if there is one."""
+        return self.objective or self.checked
 
     @property
     def last_measure(self) -> str:

@@ -10,14 +10,16 @@ from typing import cast
 from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import is_random, run, setup_of
 from verify_rates._guarantees.compared_errors import asks_for_last_value, choose_compared_errors
-from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.sweep.changed_values import find_in_values_of_bound
 from verify_rates._guarantees.sweep.last_values import find_last_values
 from verify_rates._guarantees.sweep.messages import describe_compressor, describe_mixing, name_compressor, name_graph
 from verify_rates._guarantees.sweep.record import LAST_ITERATE, MEAN, WEIGHTED_MEAN, Checked, Record, Tuned
-from verify_rates._guarantees.sweep.setting_caveats import find_caveats, with_caveats_of_race
+from verify_rates._guarantees.sweep.setting_caveats import count_steps_to_test, find_caveats, with_caveats_of_race
 from verify_rates._guarantees.sweep.task import Task
 from verify_rates._guarantees.timing import Timing
 from verify_rates.solvers._engine.run_cache import keeping_runs
+from verify_rates.solvers._losses import rises
 from verify_rates.theory._notation.units import with_prefix
 
 AS_LONG_AS_THE_RUNS = ("simulated", "expected")  # the kinds of time that are known only up to their last step
@@ -37,7 +39,7 @@ def _make_record(answers: Guarantees, name: str, compared_measure: str, *, leads
     given = {key: value for key, value in experiment._given_hyper.items() if key not in experiment._chosen}
     tuned = _record_tuned_runs(timing, meter, list(given))
     task, last = Task.of(experiment), find_last_values(answer, experiment, tuned)
-    return Record(
+    record = Record(
         setting=setting,
         task=replace(task, data=setting.typed("data")) if "data" in setting.named else task,
         title=setup.method.title or setup.method.name,
@@ -52,12 +54,22 @@ def _make_record(answers: Guarantees, name: str, compared_measure: str, *, leads
         network=timing.clock.list_assumptions(setting.labels) if timing.clock else (),
         verdict=answer.verdict,
         checked=_record_checked_runs(timing, meter),
+        objective=_record_objective(answer) if rises(timing.measure) else None,
+        steps_to_test=count_steps_to_test(answer),
         tuned=tuned,
         caveats=find_caveats(answer, setting, timing, tuned, leads_with_last=leads_with_last),
         last=last,
         spent=meter.cost(next(iter(last.values())).steps) if last else None,
         leads_with_last=leads_with_last,
     )
+    return replace(record, caveats=[*record.caveats, *find_in_values_of_bound(record)])
+
+
+def _record_objective(answer: Guarantee) -> Checked | None:
+    if not answer._leading.ok:
+        return None
+    timing = Timing(answer._leading)
+    return _record_checked_runs(timing, Meter(timing.answer.history, timing.clock))
 
 
 def _record_checked_runs(timing: Timing, meter: Meter) -> Checked:
@@ -74,6 +86,7 @@ def _record_checked_runs(timing: Timing, meter: Meter) -> Checked:
     return Checked(
         measure=timing.measure,
         take=mean if answer.running_mean else LAST_ITERATE,
+        target=timing.share,
         values=answer.history.settings["hyper"],
         costs=costs,
         shown=timing.kinds,

@@ -11,7 +11,7 @@ from verify_rates._experiment.caveats import WARNING, Caveat, Kind
 from verify_rates._experiment.plain_runs import describe_divergence
 from verify_rates._experiment.problem_changes import PREFIX, idle_options
 from verify_rates._experiment.runs import setup_of, usual_number
-from verify_rates._experiment.times import is_of_mean_model, name_error
+from verify_rates._experiment.times import is_of_mean_model, name_error, share_of
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.proofs.reasons import MissingBound
 from verify_rates._guarantees.report import (
@@ -46,7 +46,6 @@ SHARED_HESSIAN = Caveat(
     "; the problem's option common=false avoids that, if d > 2 and mu < L",
     is_warning=True,
 )
-TOO_SHORT = Caveat(Kind.BOUND, "the runs are too short to test the bound")
 TOO_LOOSE = Caveat(Kind.BOUND, "the bound is too loose to test")
 GIVEN_RATE = Caveat(Kind.GIVEN_RATE, "it keeps its given learning rate, while others are tuned", is_warning=True)
 
@@ -122,10 +121,22 @@ def _keeps_own_models(answer: Guarantee) -> bool:
     return answer.history.final["x"].ndim == 3  # seeds, workers and coordinates
 
 
+def count_steps_to_test(answer: Guarantee) -> float:
+    """Return the steps that a test needs, if the runs are too short for a bound that reaches its target; else NaN."""
+    share = share_of(answer.history)
+    if answer._finding.is_loose and not answer.claim and math.isfinite(answer._leading._proved_steps(share)):
+        return answer._steps_to_test
+    return math.nan
+
+
+def on_short_runs(steps_to_test: float) -> Caveat:
+    return Caveat(Kind.BOUND, f"the runs are too short to test the bound, which needs {steps_to_test:,} steps")
+
+
 def _find_in_bound(answer: Guarantee, shown: Timing, tuned: Tuned | None) -> Iterator[Caveat]:
     """The first one gives the reason, and is the only one in a short answer."""
     if answer._finding.is_loose and not answer.claim:
-        yield TOO_SHORT if math.isfinite(shown.steps["proved"]) else TOO_LOOSE
+        yield on_short_runs(steps) if math.isfinite(steps := count_steps_to_test(answer)) else TOO_LOOSE
     sentences = []
     is_plain = answer.history.settings["dtype"] == "float64" and not (answer.claim or answer._finding.has_crossed)
     if answer.verdict is not Verdict.PASSED or not is_plain:

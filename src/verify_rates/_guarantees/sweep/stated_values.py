@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
+from verify_rates._guarantees.sweep.changed_values import list_replaced_defaults, list_surprises_of_tuning
 from verify_rates._guarantees.sweep.names import name_place
 from verify_rates._guarantees.sweep.record import Record, Values
 from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
@@ -53,6 +54,14 @@ def state_values(records: Sequence[Record], names: Mapping[str, str], *, with_bo
             yield f"{name} {clause}."
 
 
+def state_surprising_values(records: Sequence[Record], names: Mapping[str, str]) -> Iterator[str]:
+    """A short caption has only the tuned values that change the method."""
+    for typed, name in names.items():
+        own = [record for record in records if name_of_rival(record) == typed]
+        if values := _by_task(own, records, lambda one: _write_tuned_values(one, list_surprises_of_tuning(one))):
+            yield f"{name} uses the tuned {values}."
+
+
 def _by_task(own: Sequence[Record], records: Sequence[Record], parts_of: Callable[[Record], list[str]]) -> str:
     """Join the parts of one rival.  If they differ between its tasks, each version names its task."""
     texts = {
@@ -71,21 +80,24 @@ def _values_of_runs(record: Record) -> Values:
 def _list_fixed_values(record: Record) -> Iterator[str]:
     """A schedule stays the formula that was typed.  A default that only switches a part of the step off is left out."""
     chosen, method = record.tuned.chosen if record.tuned else (), record.setting.experiment._method
+    replaced = () if record.tuned and record.tuned.values else list_replaced_defaults(record)
     for name, value in _values_of_runs(record).items():
         is_off = value == 0 or (value == 1 and name not in method._real_names) or follows_sample(method, name)
         if name == "warm" and is_off and name not in record.given:  # readers may assume a warm one
             yield "a cold start"
-        elif name not in chosen and (name in record.given or not is_off):
+        elif name not in chosen and (name in (*record.given, *replaced) or not is_off):
             typed = record.given.get(name)
             yield equation(name, typed if isinstance(typed, str) and isinstance(value, list) else value)
 
 
 def _list_tuned_values(record: Record) -> list[str]:
-    if record.tuned is None:
-        return []
+    return _write_tuned_values(record, record.tuned.chosen if record.tuned else ())
+
+
+def _write_tuned_values(record: Record, names: Sequence[str]) -> list[str]:
     phrases = []
-    for name in record.tuned.chosen:
-        title, value = title_of(record.setting.experiment._method, name), equation(name, record.tuned.values[name])
+    for name in names:
+        title, value = title_of(record.setting.experiment._method, name), equation(name, _values_of_runs(record)[name])
         phrases.append(value if title == name else f"{title} {value}")
     return phrases
 

@@ -1,0 +1,76 @@
+"""Find the chosen values that make a method another than its name suggests.
+
+DGC with a momentum of 0 is plain error feedback, and FedAvg with a server rate of 16 extrapolates.  So a number that
+rests on such a value names it, even where an output is too short to list all values.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+
+from verify_rates._experiment.caveats import Caveat, Kind
+from verify_rates._experiment.record import LEARNING_RATES, Experiment
+from verify_rates._experiment.runs import missing_values
+from verify_rates._guarantees.sweep.record import Record
+from verify_rates._support.lists import join_with_and
+from verify_rates.solvers._hyper.open_values import follows_sample, title_of
+from verify_rates.theory._typeset.captions import format_value
+
+NEUTRAL = (0, 1)  # a weight or a rate with such a value switches its part of the step off
+
+
+def _defaults_of(experiment: Experiment) -> Mapping[str, object]:
+    return experiment._method.hyper._field_defaults | missing_values(experiment)
+
+
+def _switches(value: object, other: object) -> bool:
+    return value != other and (value in NEUTRAL or other in NEUTRAL)
+
+
+def list_replaced_defaults(record: Record) -> list[str]:
+    """Name the values that the search for a bound has changed, beside the learning rate."""
+    defaults, method = _defaults_of(record.setting.experiment), record.setting.experiment._method
+    return [
+        name
+        for name, value in record.checked.values.items()
+        if name not in (*LEARNING_RATES, *record.given)
+        and value != defaults.get(name, value)
+        and not follows_sample(method, name)
+    ]
+
+
+def list_surprises_of_bound(record: Record) -> list[str]:
+    """Name the values of the bound that a reader would infer neither from the method nor from its tuned runs."""
+    checked, replaced = record.bounded, list_replaced_defaults(record)
+    of_runs = record.tuned.values if record.tuned else {}
+    return [
+        name
+        for name, value in checked.values.items()
+        if checked.has_bound
+        and name not in LEARNING_RATES
+        and (name in replaced or _switches(value, of_runs.get(name, value)))
+    ]
+
+
+def list_surprises_of_tuning(record: Record) -> list[str]:
+    """Name the tuned values that switch a part of the step on or off."""
+    if (tuned := record.tuned) is None:
+        return []
+    defaults = _defaults_of(record.setting.experiment)
+    names = (name for name in tuned.chosen if name in defaults and name not in LEARNING_RATES)
+    return [name for name in names if _switches(tuned.values[name], defaults[name])]
+
+
+def find_in_values_of_bound(record: Record) -> Iterator[Caveat]:
+    experiment, of_runs = record.setting.experiment, record.tuned.values if record.tuned else {}
+    phrases = []
+    for name in list_surprises_of_bound(record):
+        value, title = record.bounded.values[name], title_of(experiment._method, name)
+        if of_runs.get(name, value) != value:
+            other = f"tuned {format_value(of_runs[name])}"
+        else:
+            other = f"default {format_value(_defaults_of(experiment)[name])}"
+        phrases.append(f"{'' if title == name else f'the {title} '}{name} = {format_value(value)} (not the {other})")
+    if phrases:
+        subject = "the bound is" if record.was_tuned else "the runs and the bound are"
+        yield Caveat(Kind.VALUES_OF_BOUND, f"{subject} for {join_with_and(phrases)}")

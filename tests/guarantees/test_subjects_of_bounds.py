@@ -1,0 +1,57 @@
+"""A proved cost says what it is about: which values, which error, and which target."""
+
+import math
+import re
+
+import pytest
+
+import verify_rates as vr
+
+pytestmark = pytest.mark.slow
+HELD_OUT = "logistic(data=digits, samples=100, lam=0.1, batch=16, held_out=0.2)"
+ACCURACY = {"measure": "held_out_accuracy", "target": "99%"}
+SMALL = {"workers": 2, "seeds": 2, "engine": "numpy"}
+GAP = "10 % of the initial function gap"
+
+
+def words(text):
+    return " ".join(str(text).split())
+
+
+def test_every_output_names_the_momentum_that_the_bound_has_switched_off():
+    e = vr.Experiment("dgc", "logistic(lam=0.1, batch=16)", compressor="topk:50%", **SMALL)
+    answers = vr.guarantee(e, over={"method": ["dgc"]}, tune=False, covered_run=False, jobs=1)
+    (row,) = answers.to_dict()["rows"]
+    assert row["bound_beta"] == 0 and math.isfinite(row["proved_steps"])  # at 0.9, the floor is above the target
+    assert "values_of_bound" in [caveat["kind"] for caveat in row["caveats"]]
+    assert "for the momentum beta = 0 (not the default 0.9)" in words(answers)
+    assert r"$\beta = 0$" in answers.latex()
+    for setup in (True, False):
+        assert "β = 0" in answers.caption(of="latex", setup=setup)
+        assert "β = 0" in answers.caption("steps", of="plot", setup=setup)
+    assert "1 settings" not in str(answers)
+
+
+@pytest.mark.parametrize(("method", "options"), [("gd", {}), ("gtopk(lr=0.5)", {"compressor": "topk:50%", "steps": 9})])
+def test_no_bound_is_said_to_reach_an_accuracy(method, options):
+    text = words(vr.guarantee(vr.Experiment(method, HELD_OUT, **options, **ACCURACY, **SMALL), covered_run=False))
+    assert f"reaches {GAP}" in text and not re.search("reach(es)? the target", text)
+
+
+def test_beside_an_accuracy_the_rows_have_the_bound_that_the_gap_gets():
+    e = vr.Experiment("gd", HELD_OUT, steps=1, **SMALL)
+    of_gap, of_accuracy = (vr.guarantee(one, over={"lr": [0.01]}) for one in (e, e.replace(**ACCURACY)))
+    (plain,), (beside,) = (one.to_dict()["rows"] for one in (of_gap, of_accuracy))
+    assert (beside["objective_measure"], beside["objective_target"], beside["target"]) == ("function_gap", 0.1, 0.99)
+    assert beside["objective_proved_steps"] == plain["proved_steps"] < math.inf
+    assert f"{beside['objective_proved_steps']:,} steps proved" in words(of_accuracy)
+
+
+@pytest.mark.parametrize("options", [{}, ACCURACY])
+def test_the_steps_that_short_runs_ask_for_give_a_verdict(options):
+    e = vr.Experiment("gd(lr=0.01)", HELD_OUT, steps=1, **SMALL, **options)
+    answers = vr.guarantee(e, over={"seed": [0]})
+    needed = answers.to_dict()["rows"][0]["steps_to_test"]
+    assert answers.verdict == "inconclusive" and f"would need {needed:,} steps" in words(answers)
+    assert f"a test of it needs {needed:,} steps" in words(answers["seed=0"])
+    assert vr.guarantee(e.replace(steps=needed)).verdict == "passed"
