@@ -26,6 +26,13 @@ from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._finite_differences import measure_slope
 from verify_rates.problems._known_constants import unknown
+from verify_rates.problems._subgradients import (
+    NEAR,
+    find_long_subgradients,
+    find_lower_point,
+    is_corner,
+    subgradient_bound,
+)
 from verify_rates.problems.local import on_ball
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import repeats, shown
@@ -57,6 +64,7 @@ _LEVEL = 1e-9  # of one test; a point has at most five, which leaves most of 1e-
 _FRESH_BATCHES = 10  # of a test, each as large as the sample that raised the suspicion
 _SHORTER_STEPS = 8  # so often a difference that crosses a kink is taken again
 _SHORTER_BY = 10  # the factor between two such lengths
+_AT_CORNER = 1e-6  # of the first length; a kink that a difference so short still crosses is at the point itself
 _BARE_RTOL = 1e-4  # without constants; it leaves room for a guard such as log(p + 1e-7) that the gradient ignores
 _CONFIRMS = 0.1  # share of a mismatch by which two measurements of the slope may differ
 _SINGLE_ROUNDING = 2.0**-24
@@ -95,7 +103,8 @@ def check_constants(
     Gradients are compared with differences of the value; ``L``, ``mu``, ``L_max``, ``mu_min`` with the ratios along
     segments in the direction of largest and smallest curvature (power iteration on differences of gradients), and on
     balls where they are local (:func:`verify_rates.problems.local.on_ball`); ``f_star`` with values along gradient
-    descent; ``x_star`` with its gradient and value; ``mu_pl`` with the ratio it bounds; ``sigma2`` with sampled noise
+    descent; ``x_star`` with its gradient and value, or at a corner with the values around it; ``mu_pl`` with the ratio
+    it bounds; ``G2`` with the longest subgradients that a search finds; ``sigma2`` with sampled noise
     (and its mean with 0); ``zeta2`` at the points.  Correct noise is accused with a probability below 1e-8 at each
     point, whatever its tails.  No sample can refute a mean without a declared variance, so a bias is then a warning.
 
@@ -132,7 +141,7 @@ def check_constants(
     if _is_bare(problem):
         checks = [_gradients, _gradients_further_out, _minimum]
         where = [_origin(problem) + SCALES[1] * rng.standard_normal(problem.d) for _ in range(2)]
-    for check in checks:
+    for check in (*checks, _subgradients):
         found += [f for f in check(problem, where, rng, draws) if f]
     return _worst(found)
 
@@ -303,6 +312,8 @@ def _gradients(
             finding = _wrong_slope(problem, x, v, h, rtol, unit)
         if finding is None:
             continue
+        if math.isinf(problem.constants.L) and h < _AT_CORNER * step and _has_kink(problem, x, h * v, rtol):
+            continue  # a subgradient need not be the mean of the two slopes
         # Without L, the coarse tolerance covers the rounding, and gradients may be too costly to spend on it.
         rounding = 0.0 if _is_bare(problem) else _rounding_of_gradients(problem, x)
         if not abs(finding.measured - finding.declared) <= rounding:
@@ -475,14 +486,8 @@ def _minimum(
         residual = float(np.linalg.norm(weighted_mean(problem, g)))
         L = c.L if math.isfinite(c.L) else _secant(problem, c.x_star)
         tol = max(1e-7, rtol) * (size + L * (1 + float(np.linalg.norm(c.x_star))))
-        if not residual <= tol:
-            yield Finding(
-                "x_star",
-                0.0,
-                residual,
-                f"x_star must be a minimiser, but the gradient there has norm {residual:.6g}.",
-                c.x_star,
-            )
+        if not residual <= tol and (finding := _no_minimiser(problem, c.x_star, residual)):
+            yield finding
         elif not value <= high + rtol * (1 + abs(value)):
             yield Finding(
                 "f_star",
@@ -499,6 +504,19 @@ def _minimum(
         for _ in range(50):
             yield _below("f_star", low, problem.value(x), rtol * (1 + abs(low)), x)
             x = x - step * weighted_mean(problem, problem.grads(x))
+
+
+def _no_minimiser(problem: Oracle, x_star: np.ndarray, residual: float) -> Finding | None:
+    """A gradient of this norm refutes a minimiser, except at a corner."""
+    if not is_corner(problem, x_star):
+        told = f"x_star must be a minimiser, but the gradient there has norm {residual:.6g}."
+        return Finding("x_star", 0.0, residual, told, x_star)
+    value = problem.value(x_star)
+    margin = NEAR * (1 + float(np.linalg.norm(x_star))) * residual + _rtol_of(problem) * abs(value)
+    if (lower := find_lower_point(problem, x_star, margin)) is None:
+        return None
+    told = f"x_star must be a minimiser, but f(x_star) = {value:.10g} falls to {problem.value(lower):.10g}."
+    return Finding("x_star", value, problem.value(lower), told, lower)
 
 
 def _secant(problem: Oracle, x: np.ndarray) -> float:
@@ -535,7 +553,8 @@ def _spread(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, 
         g = problem.grads(x)
         measured = float(weighted_mean(problem, np.sum((g - weighted_mean(problem, g)) ** 2, axis=1)))
         yield _exceeds("zeta2_sup", c.zeta2_sup, measured, _rounding_of_squares(problem, x), x)
-    if c.x_star is not None:
+    # At a corner, zeta2_star is about the subgradients that add up to 0, and ``grads`` may give others.
+    if c.x_star is not None and c.zeta2_star is not None and not is_corner(problem, c.x_star):
         g = problem.grads(c.x_star)
         yield _exceeds(
             "zeta2_star",
@@ -544,6 +563,27 @@ def _spread(problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, 
             _rounding_of_squares(problem, c.x_star),
             c.x_star,
         )
+
+
+@np.errstate(all="ignore")
+def _subgradients(
+    problem: Oracle, where: list[np.ndarray], rng: np.random.Generator, draws: int
+) -> list[Finding | None]:
+    """Test G2 with each worker at its own point, and the convexity of the workers across their corners."""
+    if (G2 := subgradient_bound(problem)) is None:
+        return []
+    X, rtol = find_long_subgradients(problem, where, rng), _rtol_of(problem)
+    g = problem.grads(X)
+    squares = np.sum(g**2, axis=1)
+    findings = [_exceeds("G2", G2, float(weighted_mean(problem, squares)), rtol * G2, X[squares.argmax()])]
+    for x in where:
+        for Y in (X, x + rng.standard_normal(X.shape)):
+            lengths = np.linalg.norm(Y - x, axis=1)
+            curvatures = np.sum((problem.grads(Y) - problem.grads(x)) * (Y - x), axis=1) / lengths**2
+            for i in np.flatnonzero(lengths):
+                rounding = rtol * math.sqrt(squares[i]) / lengths[i]
+                findings.append(_below("mu_min", problem.constants.mu_min, float(curvatures[i]), rounding, x))
+    return findings
 
 
 def _draw_noise(problem: Oracle, x: np.ndarray, rng: np.random.Generator, draws: int) -> np.ndarray:

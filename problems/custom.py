@@ -61,6 +61,7 @@ class Custom(Problem):
     given_shapes: object = None
     held_out_function: Callable[[np.ndarray], float] | None = None
     weights: Weights = None
+    _G2: float | None = None  # see ``subgradient_bound``
 
     def _check(self) -> None:
         self.name = self.label  # type: ignore[misc]
@@ -106,6 +107,7 @@ class Custom(Problem):
         """The results at one point notice what the code alone does not show, such as a file that it reads."""
         yield fingerprint((*self._functions, self.kernel, self.value_kernel))
         yield from self.declared
+        yield from () if self._G2 is None else (self._G2,)
         yield self.worker_weights
         yield from self._slots
         x = self._near_the_start()
@@ -291,6 +293,8 @@ def make_problem(
         f_star (a number or an interval).  A run needs none, and whatever needs a missing one names it.
         Left out: L_max and mu_min are those of f for one worker, else inf and -inf; noise and heterogeneity unknown (0
         where there cannot be any); convex is ``mu >= 0``.
+        For a convex loss that is not smooth, the dict takes G2, a bound on ``mean_i ||g_i||^2`` for the subgradients
+        wherever each worker is.  Without L_max, it also says that mu_min is 0 if mu is at least 0.
     kernel, data, value_kernel : the compiled engine compiles value and grad where Numba can (grads as well, but then
         every worker's gradient costs those of all); where it cannot, or to be faster, give kernels of the signatures
         GRAD and VALUE in ``solvers/_kernels/signatures.py``; data: the slots of
@@ -348,6 +352,7 @@ def make_problem(
         given_shapes=shapes,
         held_out_function=held_out,
         weights=weights,
+        _G2=_declared_G2(constants),
         **({"noise": "own"} if own else noise),
     )
     _free(name, problem.home)
@@ -392,8 +397,9 @@ def _declared(name: str, n: int, own: bool, constants: Constants | Mapping[str, 
         raise UsageError(f"constants of {name} must be a Constants or a dict, not {type(constants).__name__}.")
     given = dict(constants._asdict() if isinstance(constants, Constants) else constants)
     for key in given:
-        if key not in Constants._fields:
-            raise nearest(key, Constants._fields, "constant")
+        if key not in (*Constants._fields, "G2"):
+            raise nearest(key, (*Constants._fields, "G2"), "constant")
+    given.pop("G2", None)
     given = {key: value for key, value in given.items() if value is not None or getattr(NOTHING_KNOWN, key) is None}
     given.setdefault("L", given.get("L_max", NOTHING_KNOWN.L))
     given.setdefault("mu", given.get("mu_min", 0.0 if given.get("convex") else NOTHING_KNOWN.mu))
@@ -413,6 +419,9 @@ def _declared(name: str, n: int, own: bool, constants: Constants | Mapping[str, 
         "x_star": None,
         "convex": given["mu"] >= 0,
     }
+    is_nonsmooth = _declared_G2(constants) is not None and math.isinf(given.get("L_max", math.inf))
+    if is_nonsmooth and given["mu"] >= 0 and not one:  # the workers have subgradients
+        defaults["mu_min"] = 0.0
     made = Constants(**{**defaults, **given})
     ends = made.f_star if isinstance(made.f_star, (tuple, list, np.ndarray)) else (made.f_star, made.f_star)
     if len(ends) != 2:
@@ -423,6 +432,11 @@ def _declared(name: str, n: int, own: bool, constants: Constants | Mapping[str, 
     return made._replace(
         f_star=(_bound("f_star", ends[0]), _bound("f_star", ends[1])), x_star=x_star, convex=bool(made.convex)
     )
+
+
+def _declared_G2(constants: object) -> float | None:
+    given = constants.get("G2") if isinstance(constants, Mapping) else None
+    return None if given is None or math.isinf(G2 := _bound("G2", given)) else G2
 
 
 def _bound(key: str, value: object) -> float:
