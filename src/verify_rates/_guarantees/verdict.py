@@ -214,7 +214,8 @@ def _rounding_of_format(setup: Setup) -> tuple[float, float]:
     problem, constants = setup.problem, setup.problem.constants
     if not is_own(problem) or constants.x_star is None or (precision := _precision_of(problem)) == FLOAT64:
         return 0.0, 0.0
-    of_point = constants.L_max * max(np.linalg.norm(constants.x_star), np.linalg.norm(setup.x0))
+    reach = max(np.linalg.norm(constants.x_star), np.linalg.norm(setup.x0))
+    of_point = constants.L_max * reach if np.isfinite(constants.L_max) else 0.0  # a subgradient does not grow with x
     size = float(of_point + np.linalg.norm(problem.grads(constants.x_star), axis=1).max())
     spacing = 2.0 ** (1 - precision.bits)
     return spacing * abs(problem.value(constants.x_star)), spacing * size
