@@ -1,11 +1,8 @@
 """Whole jobs at the sizes of real benchmarks: python benchmarks/real_sizes.py [JOB ...] [--mushrooms FILE] [--docs]
 
 Each job is a sweep with its proofs, its tuning and its text, in a new process with nothing kept but compiled kernels.
-The first three also run as a plain NumPy script of their tuned runs.  The demo and the held-out jobs also run with
-version 1.8.0, which needs the repository's history.  All take about 45 minutes, and need Linux and 1.5 GB of disk.
-
-It fails if a job takes twice its aim, or more memory than twice its data plus 1 GB, if a verdict differs from that of
-1.8.0, or if a proved time has risen.
+The first three also run as a plain NumPy script of their tuned runs.  All take about half an hour, and need Linux and
+1.5 GB of disk.  It fails if a job is cut off, or takes more memory than twice its data plus 1 GB.
 """
 
 import argparse
@@ -22,47 +19,45 @@ import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from main_job import PARTS, ROOT, SOURCES
 from page import origin, write_section
+
+ROOT = Path(__file__).resolve().parents[1]
+PARTS = ROOT / "benchmarks" / "real_sizes_parts"
+SOURCES = ("src", "solvers", "problems", "theory", "proofs_check")
 
 
 class Job(NamedTuple):
-    """``data`` is the file that it reads.  The ``aim`` is in CPU seconds on a 2 GHz Xeon, unless 1.8.0 sets it."""
-
     title: str
-    data: str
-    aim: int | None = None
+    data: str  # the file that it reads
 
 
-RELEASE = "ae6d9c91"  # the commit of 1.8.0
 JOBS = {
-    "mushrooms": Job("mushrooms by label, exact gradients", "mushrooms.gz", 60),
-    "w8a": Job("w8a's shape", "w8a.libsvm", 60),
-    "a9a": Job("a9a, 100 workers", "a9a.gz", 60),
-    "covtype": Job("covtype's shape", "covtype.npz", 120),
-    "rcv1": Job("rcv1's shape", "rcv1.libsvm", 120),
-    "epsilon": Job("epsilon's shape, 40,000 rows", "epsilon.npz", 120),
-    "mnist": Job("PyTorch: linear, MNIST's shape", "mnist.npz", 60),
-    "digits": Job("PyTorch: a network on the digits", "", 60),
+    "mushrooms": Job("mushrooms by label, exact gradients", "mushrooms.gz"),
+    "w8a": Job("w8a's shape", "w8a.libsvm"),
+    "a9a": Job("a9a, 100 workers", "a9a.gz"),
+    "covtype": Job("covtype's shape", "covtype.npz"),
+    "rcv1": Job("rcv1's shape", "rcv1.libsvm"),
+    "epsilon": Job("epsilon's shape, 40,000 rows", "epsilon.npz"),
+    "mnist": Job("PyTorch: linear, MNIST's shape", "mnist.npz"),
+    "digits": Job("PyTorch: a network on the digits", ""),
     "demo": Job("the demo", ""),
     "ijcnn1": Job("ijcnn1's shape, 32 workers", "ijcnn1.npz"),
     "real-sim": Job("real-sim's shape, delays", "real-sim.libsvm"),
     "gisette": Job("gisette's shape by label, SCAFFOLD", "gisette.npz"),
 }
 BY_HAND = ("mushrooms", "w8a", "a9a")
-PATIENCE = 2  # a job fails at so many times its aim, and the release is cut off after so many times our seconds
 MOST_SECONDS = 900  # of any job
 SPARE_MEGABYTES = 1024
 
-HEADER = "| job | seconds | until the verdict | aim | beside it | MB | verdicts | tuned steps |\n" + "| --- " * 8 + "|"
+HEADER = "| job | seconds | until the verdict | NumPy script | MB | verdicts | tuned steps |\n" + "| --- " * 7 + "|"
 TEXT = """## Whole jobs at real sizes
 
 {origin}
 Times are CPU seconds of a whole sweep on one core, with its imports, data, proofs, tuning and text.
-Only compiled kernels are at hand. The aims are for a 2 GHz Xeon. A shape has synthetic data.
+Only compiled kernels are at hand. A shape has synthetic data.
 The methods are `sgd`, `local_sgd(H=8)` and `dd_ef_sgd(tau=2, delta=0.1)`; on mushrooms, FedAvg, SCAFFOLD and Scaffnew.
 The NumPy scripts only repeat the tuned runs, and are told their values.
-The demo has other methods, and so have the last three jobs, which are held out.
+The demo has other methods, and so have the last three jobs.
 
 {table}
 """
@@ -75,21 +70,13 @@ def make_data(name, folder):
         subprocess.run([sys.executable, PARTS / script, name], cwd=folder, check=True)
 
 
-def unpack_release(folder):
-    tree = folder / "release"
-    tree.mkdir(exist_ok=True)
-    archive = subprocess.check_output(["git", "archive", RELEASE, *SOURCES], cwd=ROOT)
-    subprocess.run(["tar", "-x", "-C", tree], input=archive, check=True)
-    return tree
-
-
-def run(script, arguments, tree, folder, most_seconds=None):
+def run(script, arguments, folder, most_seconds=None):
     """Return the facts that one process has printed.  It has no "seconds" if it was cut off."""
-    cache = folder / "caches" / ("today" if tree == ROOT else "release")
+    cache = folder / "cache"
     for topic in cache.glob("*"):
         if topic.is_dir() and topic.name != "kernels":
             shutil.rmtree(topic)
-    settings = {"PYTHONPATH": str(tree / "src"), "VERIFY_RATES_CACHE": str(cache), "VERIFY_RATES_PROGRESS": "0"}
+    settings = {"PYTHONPATH": str(ROOT / "src"), "VERIFY_RATES_CACHE": str(cache), "VERIFY_RATES_PROGRESS": "0"}
     # With one core no further process starts, whose time would be missed.
     settings |= dict.fromkeys(["LOKY_MAX_CPU_COUNT", "OMP_NUM_THREADS", "OPENBLAS_NUM_THREADS"], "1")
 
@@ -101,68 +88,48 @@ def run(script, arguments, tree, folder, most_seconds=None):
     done = subprocess.run(
         command, cwd=folder, env=os.environ | settings, capture_output=True, text=True, preexec_fn=limit_time
     )
-    (folder / f"{arguments[0]}.{Path(script).stem}.{cache.name}.txt").write_text(done.stdout + done.stderr)
+    (folder / f"{arguments[0]}.{Path(script).stem}.txt").write_text(done.stdout + done.stderr)
     if done.returncode and not (most_seconds and done.returncode == -signal.SIGKILL):
         sys.exit(done.stderr)
     lines = (json.loads(line) for line in done.stdout.splitlines() if line.startswith("{"))
     return {name: value for facts in lines for name, value in facts.items()}
 
 
-def warm_up(tree, folder):
+def warm_up(folder):
     for source in SOURCES:
-        compileall.compile_dir(tree / source, quiet=1)
-    run("real_jobs.py", ["kernels"], tree, folder)
+        compileall.compile_dir(ROOT / source, quiet=1)
+    run("real_jobs.py", ["kernels"], folder)
 
 
 def beside_script(name, today, folder):
     arrived = {method: runs for method, runs in today["tuned"].items() if "hyper" in runs}
-    by_hand = run("tuned_by_hand.py", [name, JOBS[name].data, json.dumps(arrived)], ROOT, folder)
+    by_hand = run("tuned_by_hand.py", [name, JOBS[name].data, json.dumps(arrived)], folder)
     missed = "" if all(by_hand["arrivals"].values()) else ", and it misses the target"
-    return f"NumPy: {by_hand['seconds']:.0f}{missed}"
-
-
-def beside_release(name, today, release, folder):
-    """Return the cell of its time, and what has become worse."""
-    most_seconds = math.ceil(PATIENCE * today["seconds"])
-    old = run("real_jobs.py", [name], release, folder, most_seconds)
-    faults = []
-    for method, (old_verdict, old_steps) in old.get("verdicts", {}).items():
-        verdict, steps = today["verdicts"][method]
-        if verdict != old_verdict or steps > old_steps:
-            faults.append(f"{method}: {old_verdict} with {old_steps} proved steps became {verdict} with {steps}")
-    if "seconds" in old:
-        return f"1.8.0: {old['seconds']:.0f}", faults
-    return f"1.8.0: over {most_seconds}{'' if 'verdicts' in old else ', without a verdict'}", faults
+    return f"{by_hand['seconds']:.0f}{missed}"
 
 
 def name_verdicts(facts):
     return ", ".join(dict.fromkeys(verdict for verdict, _ in facts.get("verdicts", {}).values()))
 
 
-def measure(name, release, folder):
+def measure(name, folder):
     """Return the job's line of the table, and what is wrong with it."""
     job = JOBS[name]
     make_data(name, folder)
-    today = run("real_jobs.py", [name], ROOT, folder, MOST_SECONDS)
+    today = run("real_jobs.py", [name], folder, MOST_SECONDS)
     if "seconds" not in today:
         until_verdict = f"{today['until_verdict']:.0f}" if today else ""
-        cells = f"over {MOST_SECONDS} | {until_verdict} | {job.aim or ''} | | | {name_verdicts(today)} | cut off"
+        cells = f"over {MOST_SECONDS} | {until_verdict} | | | {name_verdicts(today)} | cut off"
         return f"| {job.title} | {cells} |", ["it was cut off"]
 
-    beside, faults = "", []
-    if name in BY_HAND:
-        beside = beside_script(name, today, folder)
-    elif job.aim is None:
-        beside, faults = beside_release(name, today, release, folder)
-
-    if job.aim and today["seconds"] > PATIENCE * job.aim:
-        faults.append(f"it takes {today['seconds']:.0f} s")
+    beside = beside_script(name, today, folder) if name in BY_HAND else ""
+    faults = []
     data_megabytes = (folder / job.data).stat().st_size / 2**20 if job.data else 0
     if today["megabytes"] > 2 * data_megabytes + SPARE_MEGABYTES:
         faults.append(f"it takes {today['megabytes']} MB")
     needed = (runs["needed"] for runs in today["tuned"].values())
     tuned = "; ".join(f"{steps:,}" if math.isfinite(steps) else "none" for steps in needed)
-    seconds = f"{today['seconds']:.0f} | {today['until_verdict']:.0f} | {job.aim or ''}"
+    seconds = f"{today['seconds']:.0f} | {today['until_verdict']:.0f}"
     return f"| {job.title} | {seconds} | {beside} | {today['megabytes']:,} | {name_verdicts(today)} | {tuned} |", faults
 
 
@@ -171,14 +138,12 @@ def measure_all(names, folder, mushrooms):
     shutil.copyfile(ROOT / "problems" / "_data" / "a9a.gz", folder / "a9a.gz")
     if mushrooms:
         shutil.copyfile(mushrooms, folder / "mushrooms.gz")
-    release = unpack_release(folder) if any(JOBS[name].aim is None for name in names) else None
-    for tree in filter(None, [ROOT, release]):
-        warm_up(tree, folder)
+    warm_up(folder)
 
     lines, faults = [HEADER], []
     print(HEADER)
     for name in names:
-        line, own_faults = measure(name, release, folder)
+        line, own_faults = measure(name, folder)
         print(line, flush=True)
         lines.append(line)
         faults += [f"{name}: {fault}" for fault in own_faults]

@@ -15,7 +15,6 @@ SHAPES = {
     "w8a": (49_749, 300, 14, False),
     "real-sim": (72_309, 20_958, 60, True),
     "rcv1": (20_242, 47_236, 88, True),
-    "rows": (325_610, 123, 19, False),  # ten times a9a
 }
 
 rows, columns, words, is_text = SHAPES[sys.argv[1]]

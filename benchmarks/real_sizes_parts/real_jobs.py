@@ -1,4 +1,4 @@
-"""Time one whole job of a real size, with whichever version Python finds: python real_jobs.py JOB
+"""Time one whole job of a real size: python real_jobs.py JOB
 
 The job reads its data from the present folder, proves, runs, tunes and prints.  Its facts are lines of JSON, and the
 verdicts come first, since the process may be cut off in the tuning.  The job "kernels" only compiles.
