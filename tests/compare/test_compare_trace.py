@@ -58,7 +58,7 @@ def test_deco_hides_a_constant_link_and_names_its_choice():
     assert static.tuned == pytest.approx(0.1 * static.tuned_steps, abs=0.1 * (chosen["tau"] + 1))  # no step waits
     # A step of 100 ms hides 1.6 Mbit, which is the whole model.
     assert static.rule_settings == chosen
-    assert f"is tau = {chosen['tau']:g} and delta = {chosen['delta']:.3g}, by a rule from memory." in in_a_line(result)
+    assert f"rule (from memory): delay {chosen['tau']:g}, ratio {chosen['delta']:.3g}." in in_a_line(result)
     again = static.experiment
     assert again.hyper["tau"] == chosen["tau"]
     assert vr.simulate(again).time_to()["simulated_steps"] == static.tuned_steps
@@ -73,8 +73,10 @@ def test_the_ratio_of_the_rule_is_not_that_of_the_small_problem(d):
     result = vr.compare("deco_static", latency="150ms", bandwidth="1Mbit/s", **asked)
     (point,) = result.studies[0].points
     assert point.rule_settings == {"tau": 3, "delta": pytest.approx(100_000 / 48 / 50_000, abs=1e-4)}
-    assert "is tau = 3 and delta = 0.0416, by a rule from memory" in in_a_line(result)
-    assert f"Its runs use tau = 3 and delta = {1 / d:g}, to keep whole entries" in in_a_line(result)
+    above_table = " ".join(str(result).split("\n\n")[0].split())
+    assert "DeCo's rule (from memory): delay 3, ratio 0.0416." in above_table
+    assert f"too few entries to test that ratio, so the runs have delay 3, ratio {1 / d:g}." in above_table
+    assert "vr.torch_optimizer(" not in str(result) and "carry over" not in in_a_line(result)
     assert result.to_frame()["rule_delta"].iloc[0] == point.rule_settings["delta"]
 
 
@@ -82,7 +84,7 @@ def test_the_ratio_of_the_rule_is_not_that_of_the_small_problem(d):
 def test_deco_says_what_has_limited_its_choice_and_leads_to_a_bound():
     asked = SMALL | {"accumulate": 2, "latency": "150ms", "bandwidth": "10kbit/s", "worst_case": False}
     result = vr.compare("deco_static", **asked | {"problem": "quadratic(n=2, d=16, sigma2=0.001)"})
-    assert "asks for a delta below" in in_a_line(result) and "for steps of 2 batches" in in_a_line(result)
+    assert "asks for a delta below" in in_a_line(result) and "at 2 batches a step" in in_a_line(result)
     check, repeat = describe_next_commands(result.experiment, [], with_bound=True).split("Repeat")
     assert "--guarantee" in check and "gamma=" not in check and "--steps" not in check
     assert all("--accumulate 2" in line and "--target" in line for line in (check, repeat))
@@ -166,13 +168,13 @@ def test_the_short_answer_says_what_was_made_of_the_trace(race):
     lines = str(race).splitlines()
     assert len(lines) < 25 and max(map(len, lines)) <= 100
     for words in (
-        "the prediction leaves out DeCo-SGD",
         "the link is down 10 % of the time; a transfer then waits",
         "gaps between its rows make up 8 s of the trace, and are held",
         "the trace link.csv (the bandwidth shown is its mean; it starts again after 20 s)",
     ):
         assert words in in_a_line(race)
     assert race.fixed == {"bandwidth": pytest.approx(5.5e6)}
+    assert "prediction leaves out" not in in_a_line(race) and "prediction leaves out" in race.details()
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ import math
 from collections.abc import Iterator, Sequence
 
 from verify_rates._compare.answer import text
-from verify_rates._compare.answer.caveats import list_caveats
+from verify_rates._compare.answer.caveats import list_caveats, name_choices_of_deco
 from verify_rates._compare.answer.headline import Finish, write_headline
 from verify_rates._compare.answer.notes import describe_setup, qualify_bound
 from verify_rates._compare.answer.races import Race, make_races
@@ -38,9 +38,9 @@ def short_answer(sweeps: Sequence[Sweep], network: str, advice: Sequence[str], w
 
 
 def list_remarks(sweeps: Sequence[Sweep], races: Sequence[Race], network: str, with_bounds: bool = False) -> list[str]:
-    studies = sweeps[0].studies
+    studies, in_opening = sweeps[0].studies, list(name_choices_of_deco(races))
     return [
-        *list_caveats(sweeps, races),
+        *(sentence for sentence in list_caveats(sweeps, races) if sentence not in in_opening),
         *name_defaults(studies),
         *explain_open_verdict(studies),
         *dict.fromkeys(_explain_bounds(races) if with_bounds else ()),
@@ -55,7 +55,7 @@ def write_closing(remarks: Sequence[str], advice: Sequence[str]) -> list[str]:
 
 def write_opening(studies: Sequence[Study], races: Sequence[Race]) -> list[str]:
     """Name the winners.  If a claim was tested or a bound is wrong, the verdict comes before them."""
-    winners = [wrapped(paragraph) for paragraph in write_headline(races)]
+    winners = [wrapped(paragraph) for paragraph in (*write_headline(races), *name_choices_of_deco(races))]
     if not text.is_verdict_first(studies):
         return winners
     findings = text.list_findings([study for study in studies if text.is_verdict_first([study])])
