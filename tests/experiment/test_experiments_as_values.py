@@ -5,6 +5,7 @@ import pickle
 import subprocess
 import sys
 import threading
+import warnings
 from pathlib import Path
 from typing import NamedTuple
 
@@ -285,3 +286,12 @@ def test_a_copy_answers_as_its_original(name):
 @pytest.mark.parametrize("name", ["simulate", "guarantee", "rate", "timeline", "traffic", "compare"])
 def test_the_help_names_the_experiment(name):
     assert "verify_rates.Experiment" in getattr(vr, name).__doc__
+
+
+def test_a_new_hyper_warns_only_if_it_drops_a_value_of_the_methods_text():
+    typed = vr.Experiment("delayed_sgd(tau=2)", "quadratic").replace(seed=1).replace(lr=0.5)
+    with pytest.warns(UserWarning, match=r"drops tau=2 from the method's text; .*replace\(lr=0.1\)"):
+        assert dict(typed.replace(hyper={"lr": 0.1}).hyper) == {"gamma": 0.1}
+    with warnings.catch_warnings(action="error"):
+        assert typed.replace(hyper={"lr": 0.1, "tau": 3}).hyper["tau"] == 3
+        assert "tau" not in vr.Experiment("delayed_sgd", "quadratic", {"tau": 2}).replace(hyper={"lr": 0.1}).hyper

@@ -34,6 +34,7 @@ from verify_rates._experiment.problem_changes import (
     with_options,
 )
 from verify_rates._support import views
+from verify_rates._support.ignored_warning import warn_of_ignored
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, whole
 from verify_rates.problems._gradient_accumulation import accumulated, batches_of_full_pass, is_noisy, with_full_passes
@@ -159,12 +160,15 @@ class Experiment(views._Experiment, Packed):
     _chosen: frozenset[str] = field(default=frozenset(), init=False)
     # The hyper-parameters with their formulas, such as "1/L", if ``hyper`` shows the numbers that these gave.
     _formulas: Mapping[str, object] | None = field(default=None, init=False)
+    # The hyper-parameters that were given in a text such as "dd_ef_sgd(tau=2)".
+    _in_method_text: frozenset[str] = field(default=frozenset(), init=False)
 
     def __post_init__(self, data: object) -> None:
         read = vars(self)
         if not isinstance(self.hyper, Mapping | None):
             raise UsageError(f"hyper is a dict such as {{'lr': 0.1}}, not a {type(self.hyper).__name__}.")
         if has_values(self.method):
+            read["_in_method_text"] = frozenset(with_gamma(*split_method(str(self.method))))
             unpack_method(read)
         read["method"] = method = get_method(self.method)
         hyper = {name: copy.copy(value) for name, value in with_gamma(method, self.hyper or {}).items()}
@@ -225,11 +229,15 @@ class Experiment(views._Experiment, Packed):
             known = [*method.hyper._fields, *ATTRIBUTES, "delta", "latency", "bandwidth", "compute", "size"]
             known += option_names(problem, {})
             raise nearest(name, known, "setting of this experiment")
+        in_text = other._in_method_text if "method" in own else self._in_method_text
         other = dataclasses.replace(other, **inner)
         if "method" in own:
             other = other._without_unused({"compressor", "topology"} - {*own, *inner})
+        elif "hyper" in own:
+            self._warn_of_dropped_values(other)
 
         replaced = {*own, *hyper, *(self.hyper if own.keys() & {"hyper", "method"} else ())}
+        other = other._with(_in_method_text=in_text.intersection(other.hyper))
         other = other._with_choices(self._chosen - replaced - (set() if other.measure else {"measure"}))
         if other._open_rate or other.steps is None:
             return other._without_chosen_length() if other._open_rate else other._without_single_seed()
@@ -237,6 +245,13 @@ class Experiment(views._Experiment, Packed):
             with suppress(UsageError):  # a run names the letter that has no value now
                 return other._showing(in_numbers(other, dict(other.hyper)))
         return other
+
+    def _warn_of_dropped_values(self, other: Experiment) -> None:
+        """Who wrote "dd_ef_sgd(tau=2)" has given no ``hyper``, and does not expect a new one to change the delay."""
+        if dropped := [name for name in self.hyper if name in self._in_method_text and name not in other.hyper]:
+            values = ", ".join(f"{name}={self._given_hyper[name]}" for name in dropped)
+            advice = "to keep the other values, name each change on its own, as in replace(lr=0.1)"
+            warn_of_ignored(f"replace(hyper=...) drops {values} from the method's text; {advice}")
 
     def _changed_problem(self, attributes: Mapping[str, object], changes: dict[str, object]) -> Oracle:
         """Return the problem after a ``replace``, and take its options out of the ``changes``."""
@@ -312,7 +327,7 @@ class Experiment(views._Experiment, Packed):
         opened: dict = dict.fromkeys(self._chosen & {"steps", "every", "until"})
         of_method = self._chosen & self.hyper.keys() if self._open_rate else set()
         hyper = {name: value for name, value in self._given_hyper.items() if name not in of_method}
-        other = dataclasses.replace(self, hyper=hyper, **opened)
+        other = dataclasses.replace(self, hyper=hyper, **opened)._with(_in_method_text=self._in_method_text)
         return other._with_choices(self._chosen - {*opened, *of_method})._without_single_seed()
 
     def _without_single_seed(self) -> Experiment:
