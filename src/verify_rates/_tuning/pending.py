@@ -12,7 +12,7 @@ from verify_rates._experiment.record import Experiment
 from verify_rates._pricing.number_formats import format_number
 from verify_rates._pricing.run_seconds import RunClock
 from verify_rates._support.lazy_imports import later
-from verify_rates._support.progress import is_wanted, meanwhile, shown
+from verify_rates._support.progress import is_wanted, meanwhile, results_so_far, shown
 from verify_rates._tuning.tuned_runs import TunedRuns, TuningQuestion
 from verify_rates._work.process_pool import Pool
 from verify_rates.problems._edits import require_unedited
@@ -20,7 +20,7 @@ from verify_rates.problems._edits import require_unedited
 with later():
     from verify_rates._tuning.one_experiment import tune_experiment
 
-LONG_WAIT = 10.0  # seconds of tuning after which each time is shown as soon as it is known
+LONG_WAIT = 10.0  # seconds of tuning after which a log gets the times that are known; a bar has them at once
 INTERRUPTED = TunedRuns(shortfall="the tuning was interrupted")
 
 
@@ -51,9 +51,12 @@ class Tunings:
 
         stages = [f"tuning {self._title(name)}" for name in names]
         began, untold = time.monotonic(), []
-        with shown("guarantee"):
+        with shown("guarantee"), results_so_far() as show:
             for index, runs in self.pool.or_local().map(_tune, questions, stages):
                 self.finished[names[index]] = runs
+                if show:
+                    show(self._describe_time(names[index]))
+                    continue
                 untold.append(names[index])
                 has_more = len(self.finished) < len(self.questions)
                 if has_more and is_wanted() and time.monotonic() - began >= LONG_WAIT:
