@@ -226,10 +226,13 @@ def test_the_command_writes_the_figure_and_the_table(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     line = shlex.split("gd --over 'lr=0.5|1' --steps 20 --measure distance")
     named, usual = (CliRunner().invoke(main, [*name, *line]) for name in (["guarantee"], ["simulate", "--guarantee"]))
-    assert named.stdout == usual.stdout and named.stdout.startswith("Passed")
+    assert named.stdout == usual.stdout and named.stdout.startswith("Test of the bounds: passed")
     files = shlex.split("--errors e.svg --x rounds,bits --latex t.tex --label short --label long --no-prove")
     assert CliRunner().invoke(main, ["guarantee", *line, *files]).exit_code == 0
     assert "bits sent by a worker" in (tmp_path / "e.svg").read_text() and "{long}" in (tmp_path / "t.tex").read_text()
+    table, setup = (tmp_path / "t.tex").read_text().split("\\end{table}\n")
+    assert "The task is" not in table and "The task is" in " ".join(setup.replace("% ", "").split())
+    assert all(line.startswith("% ") for line in setup.splitlines())
     for wrong in ("--errors e.svg --x lr", "--bounds", "--label a", "--no-prove --take last"):
         assert CliRunner().invoke(main, ["guarantee", *line, *wrong.split()]).exit_code == 2
 
@@ -391,11 +394,12 @@ def test_a_band_lies_between_the_quartiles_and_a_noisy_line_is_solid():
     assert "means over 5 or 13 seeds, with bands between the quartiles." in answers.caption()
 
 
-def test_curves_of_very_different_lengths_begin_at_their_common_start():
-    answers = vr.guarantee(PLAIN.replace(lr=0.1, steps=64), over={"method": ["gd", "local_sgd(H=16)"]}, prove=False)
+@pytest.mark.parametrize(("H", "scale"), [(16, "linear"), (32, "symlog")])
+def test_only_an_unreadable_curve_makes_the_axis_logarithmic_and_all_begin_at_their_common_start(H, scale):
+    answers = vr.guarantee(PLAIN.replace(lr=0.1, steps=64), over={"method": ["gd", f"local_sgd(H={H})"]}, prove=False)
     for panel in answers.plot_errors().axes:
         (start,) = {tuple(line.get_xydata()[0]) for line in panel.lines}
-        assert panel.get_xscale() == "symlog" and start[0] == panel.get_xlim()[0] == 0
+        assert panel.get_xscale() == scale and start[0] == panel.get_xlim()[0] == 0
 
 
 def closeness(s, w, h):

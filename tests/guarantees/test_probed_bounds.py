@@ -28,7 +28,7 @@ def test_only_a_reader_waits_for_the_bound_and_gets_that_of_the_full_search(expe
         patch.setattr(Probe, "_refine", lambda *_: pytest.fail("the bound was refined"))
         checks = vr.guarantee(experiment.replace(compute="1s"), over={"latency": ["1s", "2s"]}, tune=True)
         answer = checks["latency=1s"]
-        assert str(checks).startswith("Passed") and "Passed" in answer._repr_html_() and len(checks.to_frame()) == 2
+        assert "bounds: passed" in str(checks) and "Passed" in answer._repr_html_() and len(checks.to_frame()) == 2
         assert checks.plot(x="latency") and checks.plot(x="steps") and answer.tuned
         copies = [copy.deepcopy(answer), pickle.loads(pickle.dumps(answer))]
 

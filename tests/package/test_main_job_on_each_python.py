@@ -36,7 +36,7 @@ def test_a_sweep_is_kept_copied_and_shared_among_processes(tmp_path, monkeypatch
     over = {"method": ["delayed_sgd(tau=1)", halved_steps]}
 
     checks = vr.guarantee(e, over=over, jobs=2)
-    assert str(checks).splitlines()[1].startswith("Passed")
+    assert str(checks).splitlines()[1].startswith("Test of the bounds: passed")
     assert "process" not in caplog.text  # the work did not fall back to this one
     assert list((result_cache.folder() / "certificates").glob("*.json"))
     assert checks.plot(str(tmp_path / "bounds.png")).axes

@@ -21,6 +21,7 @@ from verify_rates.theory._typeset.text import Written, text_in_markdown
 LABEL_WIDTH, HEADER_WIDTH, GAP = 80, 40, 6
 NARROW_SIGN, USUAL_SIGN, WIDE_SIGN, WIDEST_SIGN = 3.3, 4.8, 7.3, 9.5
 MISSING = "--"
+COMMENT_WIDTH = 100  # characters
 BOLD, SCRIPT = 1.1, 0.85  # relative widths
 
 
@@ -76,6 +77,12 @@ def typeset_table(sections: Sequence[Section]) -> Written:
 def as_float(table: str, caption: Caption) -> str:
     lines = [r"\begin{table}", rf"\caption{{{caption.latex()}}}", r"\centering", table.rstrip(), r"\end{table}"]
     return "\n".join(lines) + "\n"
+
+
+def as_comment(paragraph: Caption) -> str:
+    """Return it for the author to move into the paper's text."""
+    lines = textwrap.wrap(paragraph.latex(), COMMENT_WIDTH, break_long_words=False, break_on_hyphens=False)
+    return "".join(f"% {line}\n" for line in ["The set-up, for your text:", *lines])
 
 
 def _width(text: str) -> float:

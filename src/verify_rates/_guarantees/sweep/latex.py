@@ -82,7 +82,7 @@ def _tabulate_last_values(records: Sequence[Record], measure: str, names: Mappin
         for race in group_by_place(recorded).values()
         for record in race
     }
-    return _by_place(name_last_value(measure), cells, records, names)
+    return _by_place(name_last_value(measure, records), cells, records, names)
 
 
 def _tabulate_budget(records: Sequence[Record], unit: str, names: Mapping[str, str]) -> Section:

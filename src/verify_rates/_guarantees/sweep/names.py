@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 
 import numpy as np
 
+from verify_rates._experiment.problem_changes import PREFIX
 from verify_rates._experiment.times import describe_target, format_target, name_error
 from verify_rates._experiment.varied_values import AMOUNTS, format_amount
 from verify_rates._guarantees.sweep.record import Record
@@ -13,11 +14,13 @@ from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import counted, either, join_with_and
 from verify_rates.errors import UsageError
-from verify_rates.solvers._losses import rises
+from verify_rates.solvers._losses import ACCURACY, rises
 from verify_rates.theory._typeset.captions import equation, label_as_prose
 from verify_rates.theory._typeset.label_formulas import find_formulas
 
 Labels = Sequence[str] | Mapping[str, str] | None
+HELD_OUT = (ACCURACY, "held_out_loss")
+CONCENTRATION = "Dirichlet concentration"
 SPLITS = {"iid": "IID data", "label": "non-IID data", "dirichlet": "Dirichlet split"}
 
 
@@ -36,16 +39,27 @@ def name_budget(records: Sequence[Record]) -> str:
 
 
 def name_last_measures(records: Sequence[Record]) -> str:
-    return join_with_and(map(name_error, list_last_measures(records)))
+    return name_measures(list_last_measures(records))
+
+
+def name_measures(measures: Sequence[str]) -> str:
+    """Name them after an article.  Each gets its own, since "held-out" would otherwise seem to cover them all."""
+    first, *others = (name_measure(measure, among=measures) for measure in measures)
+    return join_with_and([first, *(f"the {name}" for name in others)])
+
+
+def name_measure(measure: str, among: Collection[str]) -> str:
+    """Beside a held-out measure, a reader would take the loss for the test loss."""
+    return "training loss" if measure == "loss" and any(one in HELD_OUT for one in among) else name_error(measure)
 
 
 def list_last_measures(records: Sequence[Record]) -> list[str]:
     return list(dict.fromkeys(measure for record in records for measure in record.last))
 
 
-def name_last_value(measure: str) -> str:
+def name_last_value(measure: str, records: Sequence[Record]) -> str:
     """Return the title of its numbers."""
-    return "accuracy, %" if rises(measure) else name_error(measure)
+    return "accuracy, %" if rises(measure) else name_measure(measure, among=list_last_measures(records))
 
 
 def format_last_value(measure: str, value: float) -> str:
@@ -78,6 +92,12 @@ def name_curve(record: Record, records: Sequence[Record], along: str = "") -> st
     return ", ".join([*names, *name_place(record, records, left_out=[along])])
 
 
+def name_quantity(name: str, record: Record) -> str:
+    """Name a varied quantity, as on an axis."""
+    is_alpha = name in record.setting.of_task and name.removeprefix(PREFIX) == "alpha"
+    return CONCENTRATION if is_alpha and record.task.split == "dirichlet" else name.replace(PREFIX, "the problem's ")
+
+
 def name_value(name: str, record: Record, records: Sequence[Record]) -> str:
     """Two values may have one usual name, as two files in different folders do.  They then keep the typed ones."""
     examples = {one.setting.typed(name): one for one in reversed(records)}
@@ -93,6 +113,8 @@ def _usual_name(name: str, record: Record, alternatives: Sequence[Record]) -> st
         return typed
     if name in setting.of_network and name in AMOUNTS and number is not None:
         return f"{name} {format_amount(name, number)}"
+    if name.startswith(PREFIX) and name_quantity(name, record) == CONCENTRATION:  # a bare alpha would be the method's
+        return f"Dirichlet({typed})"
     special: dict[str, Callable[[], str]] = {
         "method": lambda: _name_method(record, alternatives),
         "compressor": lambda: _name_compressor(record),

@@ -140,7 +140,7 @@ def _blocks_of_last_values(records: Sequence[Record], standings: Mapping[str, St
             mark = _mark(standings[name]) if measure == record.last_measure else ""
             means[name] = "diverges" if math.isnan(value.mean) else mean + mark
             intervals[name] = f"{low} to {high}" if value.has_interval else ""
-        yield _Block(name_last_value(measure), means)
+        yield _Block(name_last_value(measure, records), means)
         if any(intervals.values()):
             yield _Block("interval", intervals)
 

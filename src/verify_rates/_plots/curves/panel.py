@@ -22,7 +22,7 @@ PAST_TARGET = 3  # a linear axis ends at this multiple of what the slowest metho
 PAST_USUAL_END = 2  # if some miss the target, a linear axis ends at this multiple of the median curve's end
 STRETCHES = 60  # of an axis; a smoothed curve has one point in each
 BAND_ALPHA = 0.15  # several bands may lie over each other
-WIDE = 8  # an axis is logarithmic if its curves differ in length by more than this factor
+LEAST_SHARE = 1 / 20  # of a linear axis; a shorter curve is about as long as its markers are wide
 START_DECADES = 0.5  # the room between 0 and the first power of ten
 START_SHARE = 1 / 4  # of the other decades at least, so that the label 0 has room on a long axis
 HIGHEST = 10  # multiple of the first error at which a panel ends
@@ -42,10 +42,10 @@ class Curve(NamedTuple):
         return float(self.cost[np.isfinite(self.mean)].max(initial=self.cost[0]))
 
 
-def differ_widely(curves: Sequence[Curve]) -> bool:
-    """Return whether a linear axis would squeeze the shortest curve."""
-    ends = [curve.end for curve in curves]
-    return 0 < WIDE * min(ends) < max(ends)
+def needs_log_axis(curves: Sequence[Curve]) -> bool:
+    """Return whether a curve would be unreadable on a linear axis.  One that soon diverges has nothing more to show."""
+    ends = [curve.end for curve in curves if np.isfinite(curve.mean[-1])]
+    return 0 < min(ends, default=0) < LEAST_SHARE * _linear_end(curves)
 
 
 def draw_curves(
@@ -62,7 +62,7 @@ def draw_curves(
     ``looks`` has the number of each curve's colour, dashes and marker.  By default they go in order.
     The scale "symlog" is logarithmic from the first cost on, and also shows the curves' common start at 0.
     """
-    scale = scale or ("log" if differ_widely(curves) else "linear")
+    scale = scale or ("log" if needs_log_axis(curves) else "linear")
     left = min(min(curve.cost[curve.cost > 0], default=math.inf) for curve in curves)
     right = _linear_end(curves) if scale == "linear" else max(curve.end for curve in curves)
 

@@ -17,20 +17,20 @@ from matplotlib.ticker import PercentFormatter
 
 from verify_rates._experiment.costs import UNITS, Meter
 from verify_rates._experiment.runs import clock_of_runs, setup_of
-from verify_rates._experiment.times import first_error, name_error, steps_per_round, value_at_target
+from verify_rates._experiment.times import first_error, steps_per_round, value_at_target
 from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.axes import Units, read_units
 from verify_rates._guarantees.sweep.caption import COSTS, caption_of_errors
 from verify_rates._guarantees.sweep.error_runs import Drawn, choose_drawn, find_arrival, make_runs
-from verify_rates._guarantees.sweep.names import name_place, name_rivals, read_labels
+from verify_rates._guarantees.sweep.names import name_measure, name_place, name_rivals, read_labels
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.remarks import name_of_rival
 from verify_rates._guarantees.sweep.rows import as_plain_rows
 from verify_rates._plots import canvas, venue_styles
 from verify_rates._plots.curves.colours import COLOURS, GREY
-from verify_rates._plots.curves.panel import HIGHEST, Curve, differ_widely, draw_curves, label_target, scale_costs
+from verify_rates._plots.curves.panel import HIGHEST, Curve, draw_curves, label_target, needs_log_axis, scale_costs
 from verify_rates._plots.guarantees.looks import number_rivals
 from verify_rates._plots.history import QUANTITIES, check_format
 from verify_rates._support.plain_data import no_formula
@@ -57,6 +57,7 @@ class _Series(NamedTuple):
     runs: History
     bounded: Guarantee
     measure_number: int
+    measures: Sequence[str]  # all that are drawn of this setting
 
     def convert(self, steps: np.ndarray, unit: str) -> np.ndarray:
         return Meter(self.runs, clock_of_runs(self.bounded.history)).convert(steps, unit)
@@ -160,7 +161,9 @@ def _collect_series(answers: Guarantees, records: Sequence[Record]) -> list[_Ser
             with stage(f"recording {record.title}", len(runs), total), keeping_runs():
                 runs[name] = [make_runs(answer, record, drawn) for drawn in every]
         shown = answers._shown[record.setting.name]
-        series += [_Series(record, drawn, runs[name][number], shown, number) for number, drawn in enumerate(every)]
+        measures = [drawn.measure for drawn in every]
+        for number, drawn in enumerate(every):
+            series.append(_Series(record, drawn, runs[name][number], shown, number, measures))
     return series
 
 
@@ -224,7 +227,7 @@ def _draw_runs(axes: Axes, panel: _Panel, scale: str | None, *, is_last: bool) -
     is_timed = has_times and (rises(measure) or any(one.drawn.is_tuned for one in panel.rivals))
     target = value_at_target(first.runs, measure, first.record.target) if is_timed else None
     curves = [_make_curve(one, panel.unit) for one in panel.rivals]
-    scale = scale or ("symlog" if differ_widely(curves) else "linear")
+    scale = scale or ("symlog" if needs_log_axis(curves) else "linear")
     lines = draw_curves(axes, curves, target, scale=scale, looks=panel.looks)
     is_noisy = any((curve.high > curve.low).any() for curve in curves)
     for series, line in zip(panel.rivals, lines, strict=True):
@@ -233,8 +236,9 @@ def _draw_runs(axes: Axes, panel: _Panel, scale: str | None, *, is_last: bool) -
         if target and math.isfinite(cost := _cost_of_arrival(series, panel.unit)):
             axes.scatter(cost, target, RING_AREA, facecolors="white", edgecolors=line.get_color(), zorder=3)
 
+    name = name_measure(measure, among=first.measures)
     is_standard = measure in QUANTITIES and measure in setup_of(first.runs).standard
-    error = f"${QUANTITIES[measure]}$" if is_standard else no_formula(name_error(measure).replace("_", " "))
+    error = f"${QUANTITIES[measure]}$" if is_standard else no_formula(name.replace("_", " "))
     axes.set(xlabel=COSTS[panel.unit], ylabel=error, title=no_formula(panel.title))
     _scale_values(axes, panel, curves, target, is_standard=is_standard)
     if target and is_last:

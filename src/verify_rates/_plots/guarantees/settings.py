@@ -10,20 +10,30 @@ from pathlib import Path
 from typing import cast
 
 import numpy as np
+from matplotlib.artist import Artist
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
+from matplotlib.legend import Legend
 from matplotlib.lines import Line2D
 from matplotlib.ticker import PercentFormatter
+from matplotlib.transforms import offset_copy
 
 from verify_rates._experiment.record import LEARNING_RATES
 from verify_rates._experiment.runs import setup_of
-from verify_rates._experiment.times import describe_goal, name_error
+from verify_rates._experiment.times import describe_goal
 from verify_rates._guarantees.curves import with_errors
 from verify_rates._guarantees.grid import AMOUNTS, Setting, format_amount, short_name
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.axes import choose_shared_error, read_axis
 from verify_rates._guarantees.sweep.caption import caption_of_plot, records_for_plot
-from verify_rates._guarantees.sweep.names import list_last_measures, name_budget, name_curve, name_value
+from verify_rates._guarantees.sweep.names import (
+    list_last_measures,
+    name_budget,
+    name_curve,
+    name_measure,
+    name_quantity,
+    name_value,
+)
 from verify_rates._guarantees.sweep.record import Record, has_only_given_rates
 from verify_rates._guarantees.sweep.rows import learning_rate_of
 from verify_rates._guarantees.timing import Timing
@@ -44,6 +54,7 @@ UNTUNED = ("-.", "x")  # of a setting that the tuner cannot take, beside tuned o
 RUNS = ("tuned", "simulated")
 SAME_TIME = 0.1  # relative; closer lines hide each other, since the axis spans several decades
 MOST_TICKS = 7
+TITLE_GAP = 0.05  # inches, between the title and the panel
 TICK_WIDTH = 0.6  # inches, of a label with a unit
 
 
@@ -175,7 +186,7 @@ def _figure_of_last_values(records: Mapping[str, Record], x: str) -> tuple[Figur
                 axes.vlines(place, values[place].low, values[place].high, color=colour, linewidth=1)
         if rises(measure):
             axes.yaxis.set_major_formatter(PercentFormatter(1))
-        axes.set(xlabel=AXES.get(x, no_formula(x)), ylabel=no_formula(name_error(measure)))
+        axes.set(xlabel=_name_axis(x, every), ylabel=no_formula(name_measure(measure, among=measures)))
     failure = "\nThe check is contradicted." if any(one.verdict is Verdict.CONTRADICTED for one in every) else ""
     grid[0].set_title(f"After {name_budget(every)}{failure}")
     _draw_legend(grid[0], {}, has_gaps=False)
@@ -233,13 +244,17 @@ def _draw_times(axes: Axes, answers: Guarantees, records: Mapping[str, Record], 
     for place, low, high, colour in intervals:  # one without an upper end reaches the top
         axes.vlines(place, low, high if math.isfinite(high) else axes.get_ylim()[1], color=colour, linewidth=1)
     titles = {"tuned": "runs" if has_only_given_rates(records.values()) else "tuned runs", "simulated": "untuned runs"}
-    _draw_legend(axes, {titles.get(kind, kind) if is_tuned else kind: lines[kind] for kind in lines}, has_gaps=has_gaps)
 
     axes.set_ylabel(X_LABELS["seconds"] if unit == "seconds" else "steps")
     failure = "\nThe check is contradicted." if answers.verdict is Verdict.CONTRADICTED else ""
     axes.set_title(no_formula("To the target" if others else goal) + failure)
-    axes.set_xlabel(AXES.get(x, no_formula(x)))
+    axes.set_xlabel(_name_axis(x, every))
+    _draw_legend(axes, {titles.get(kind, kind) if is_tuned else kind: lines[kind] for kind in lines}, has_gaps=has_gaps)
     return list(curves)
+
+
+def _name_axis(x: str, records: Sequence[Record]) -> str:
+    return AXES.get(x) or no_formula(name_quantity(x, records[0]))
 
 
 def _times_to_draw(record: Record, unit: str) -> dict[str, float]:
@@ -266,16 +281,25 @@ def _draw_legend(axes: Axes, lines: dict[str, tuple[str, str]], *, has_gaps: boo
         for kind, (style, marker) in lines.items()
     ]
     curves, _ = axes.get_legend_handles_labels()
-    place: dict = {}
-    if len(curves) * len(lines) > 4 and "ax" not in canvas.style():  # more than four lines leave no free corner
-        below = {"loc": "upper center", "bbox_to_anchor": (0.5, 0), "borderaxespad": 4.5, "ncols": 2}
-        place = below if canvas.is_narrow(axes.figure.figure) else {"loc": "center left", "bbox_to_anchor": (1, 0.5)}
-    legend = axes.legend(handles=[*curves, *kinds], **place)
+    handles, figure = [*curves, *kinds], axes.figure.figure
+    legend = axes.legend(handles=handles) if "ax" in canvas.style() else _draw_legend_above(axes, handles)
     if has_gaps:
         legend.set_title("no point: target not reached", legend.prop)
-    if "ncols" in place:
-        figure = axes.figure.figure
+    if "ax" not in canvas.style():
         figure.set_figheight(figure.get_figheight() + legend.get_window_extent().height / figure.dpi)
+
+
+def _draw_legend_above(axes: Axes, handles: Sequence[Artist]) -> Legend:
+    """It stands over the title, where no curve or interval can cross it, in as few rows as fit the panel."""
+    figure = axes.figure.figure
+    title_height = axes.title.get_window_extent().height / figure.dpi + TITLE_GAP
+    over_title = offset_copy(axes.transAxes, figure, y=title_height)
+    place: dict = {"loc": "lower center", "bbox_to_anchor": (0.5, 1), "bbox_transform": over_title}
+    for rows in range(1, len(handles) + 1):
+        legend = axes.legend(handles=handles, ncols=math.ceil(len(handles) / rows), **place)
+        if legend.get_window_extent().width <= axes.bbox.width:
+            break
+    return legend
 
 
 def _place_settings(axes: Axes, records: Mapping[str, Record], x: str) -> dict[str, float]:

@@ -41,7 +41,7 @@ with later():
     from verify_rates._plots.guarantees.errors import errors_figure
     from verify_rates._plots.guarantees.settings import settings_figure
     from verify_rates.checks.reports.report import save_text
-    from verify_rates.theory._typeset.result_table import as_float
+    from verify_rates.theory._typeset.result_table import as_comment, as_float
 
 EXIT_CODES = {"passed": 0, "contradicted": 1, "inconclusive": 4}
 HOW_TO_SKIP = "--no-covered-run skips that, and Ctrl-C keeps the answer and the figure so far"
@@ -82,8 +82,9 @@ class ForPaper:
 
     def write(self, answers: result.Guarantees) -> None:
         if self.latex:
-            caption, table = answers.caption(labels=self.labels, of="latex"), answers.latex(labels=self.labels)
-            save_text(self.latex, as_float(table, caption))
+            caption = answers.caption(labels=self.labels, of="latex", setup=False)
+            setup = answers.caption(labels=self.labels, of="setup")
+            save_text(self.latex, as_float(answers.latex(labels=self.labels), caption) + as_comment(setup))
         if self.errors:
             doing("drawing")
             errors_figure(answers, self.errors, x=self.units, bounds=self.bounds)
