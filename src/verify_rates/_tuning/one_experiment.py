@@ -24,7 +24,7 @@ from verify_rates._tuning.prediction import is_model_costly
 from verify_rates._tuning.question.entries import Entry, read_with_any_names
 from verify_rates._tuning.question.experiments import MIN_SEEDS
 from verify_rates._tuning.question.plan import Plan
-from verify_rates._tuning.question.problems import read_tasks
+from verify_rates._tuning.question.problems import read_tasks, read_training_task
 from verify_rates._tuning.question.reserved_names import find_clashes, rename
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.budget import tune_within_budget
@@ -33,7 +33,7 @@ from verify_rates._tuning.runs.probes import has_momentum
 from verify_rates._tuning.runs.remarks import explain_shortfall, warn_of_brief_runs
 from verify_rates._tuning.runs.runner import SEARCH_SEEDS
 from verify_rates._tuning.runs.schedule_tuner import Schedules
-from verify_rates._tuning.runs.seed_counts import MOST_SEEDS
+from verify_rates._tuning.runs.seed_counts import DEAR_MEASURING_SECONDS, MOST_SEEDS
 from verify_rates._tuning.runs.step_size_search import (
     HORIZON_GROWTH,
     PATIENCE,
@@ -48,7 +48,7 @@ from verify_rates._tuning.tuned_runs import Budget, TunedRuns, TuningQuestion
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.setup_cache import store_of_setup
 from verify_rates.solvers._engine.engine_choice import one_search
-from verify_rates.solvers._losses import LOSSES, as_error, rises
+from verify_rates.solvers._losses import LOSSES, rises
 from verify_rates.solvers.compressors._two_way import TwoWay
 
 
@@ -79,13 +79,18 @@ def _tune_last_value(question: TuningQuestion, budget: Budget) -> TunedRuns:
         choice, gamma = entrant.mildest, cast(float, question.setup.hyper["gamma"])
     else:
         choice, gamma = tune_within_budget(entrant, budget.steps)
-    fresh = Schedules(entrant.runner, entrant.task, entrant.complete(choice)).plan_run(gamma, budget.steps, fresh=True)
+    runner = entrant.runner.fit_to_cost(entrant.task, entrant.complete(choice), budget.steps)
+    fresh = Schedules(runner, entrant.task, entrant.complete(choice)).plan_run(gamma, budget.steps, fresh=True)
     runs = TunedRuns(
         hyper={"gamma": gamma, **entrant.open_values_at(choice)},
         run={"seeds": fresh.seeds, "seed": fresh.seed, **({"engine": "numpy"} if entrant.runner.uncompiled else {})},
         has_momentum=has_momentum(entrant, choice),
     )
-    if rises(question.measure):  # it has no default target
+    # An accuracy has no default target.  And the dearest runs get no further ones for a time that nobody asked for.
+    if (
+        rises(question.measure)
+        or runner.seconds_of_seed(entrant.task, fresh.settings, budget.steps) > DEAR_MEASURING_SECONDS
+    ):
         return runs
     timed = _time_within_budget(_make_entrant(question, question.measure), choice, gamma, budget.steps)
     if timed.ending is not Ending.REACHED:
@@ -152,11 +157,10 @@ def _measure_given_rate(entrant: Entrant, question: TuningQuestion) -> Tuned:
 
 def _make_task(asked: Experiment, measure: str) -> Task:
     x0 = () if asked.x0 is None else tuple(map(float, asked.x0))
-    error = None if measure in LOSSES else measure
-    (task,) = read_tasks(asked._problem, None, None, asked.target, claimed=[], measure=error, x0=x0)
-    if measure in LOSSES:  # convexity says nothing about the floor of a held-out loss
-        loss = as_error(measure, task.target) if rises(measure) else None
-        task = replace(task, error=measure, loss=loss, convex=False)
+    if measure in LOSSES:
+        task = read_training_task(asked._problem, measure, asked.target, x0)
+    else:
+        (task,) = read_tasks(asked._problem, None, None, asked.target, claimed=[], measure=measure, x0=x0)
     return replace(task, full_pass=asked._batches) if asked.accumulate == FULL_PASS else task
 
 
@@ -170,7 +174,7 @@ def _make_entrant(question: TuningQuestion, measure: str) -> Entrant:
         network={"compute": DEFAULT_COMPUTE, "size": default_size(task.problem)},
         runs={name: value for name, value in options.items() if value is not None},
         seeds=seeds if seeds and seeds >= MIN_SEEDS else Plan.seeds,
-        most_seeds=MOST_SEEDS if seeds is None else 0,
+        most_seeds=MOST_SEEDS if seeds is None else Plan.seeds if seeds < MIN_SEEDS else 0,
         training_seeds=SEARCH_SEEDS,  # at a constant learning rate, a loss stays noisy
         seed=asked.seed,
         batches=(asked._batches,),

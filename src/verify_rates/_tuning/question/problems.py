@@ -22,7 +22,7 @@ from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import Dataset, get_data
 from verify_rates.problems._default_tasks import TARGETS, default_tasks
 from verify_rates.problems.families.language import Language
-from verify_rates.solvers._losses import has_held_out, prefers_held_out, require_error
+from verify_rates.solvers._losses import as_error, has_held_out, prefers_held_out, require_error, rises
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._sums import is_sum
 from verify_rates.solvers._tensors import shapes_of
@@ -53,11 +53,7 @@ def read_tasks(
     By default these are the convex and the nonconvex task on the digits, or those that the claims are about.  A model
     is measured by its loss, unless a target or a claim asks for another error.
     """
-    if isinstance(target, str) and target.endswith("%"):
-        target = read_target(target)
-    if target is not None and not 0 < as_number(target, "target") < 1:
-        raise UsageError(f"target is a fraction of the first error, above 0 and below 1, not {target!r}.")
-
+    share = _read_share(target)
     convexities = {is_convex(claim) for claim in claimed} or {True, False}
     chosen = [_build_problem(spec, data, workers, weights) for spec in as_list(given)]
     if not chosen:
@@ -69,19 +65,36 @@ def read_tasks(
         # If all claims are about nonconvex functions, a convex problem counts as one of these.
         convex = True in convexities and is_strongly_convex(problem)
         usual_target = TARGETS[True] if convex else getattr(problem, "_gradient_target", GRADIENT_TARGET)
-        task = Task(problem, convex, usual_target if target is None else as_number(target, "target"), x0=x0)
+        task = Task(problem, convex, share or usual_target, x0=x0)
         is_model = prefers_held_out(problem) or bool(shapes_of(problem))  # it has held-out data, or layers
         if measure is not None:
             task = _with_measure(task, measure)
         elif wants_loss or (is_model and target is None and not claimed):
             task = replace(task, error="held_out_loss" if has_held_out(problem) else "loss")
-        if not task.values.get("G0"):  # the squared gradient at the start
-            raise UsageError(f"{problem.name} has no gradient at its start, so there is no accuracy to reach.")
+        task.require_gradient()
         tasks.append(task)
 
     for claim in claimed:
         _require_task_for(claim, tasks)
     return [replace(task, remark=_tell_apart(task, tasks)) for task in tasks]
+
+
+def read_training_task(problem: Oracle, measure: str, target: float | str | None, x0: tuple[float, ...]) -> Task:
+    """Return the task to lower a loss, or to raise an accuracy.  It reads no constant, and takes no gradient.
+
+    It never counts as convex, since convexity says nothing about the floor of a held-out loss.
+    """
+    share = _read_share(target) or GRADIENT_TARGET
+    loss = as_error(measure, share) if rises(measure) else None
+    return Task(_build_problem(problem, None, None, None), convex=False, target=share, error=measure, loss=loss, x0=x0)
+
+
+def _read_share(target: float | str | None) -> float | None:
+    if isinstance(target, str) and target.endswith("%"):
+        target = read_target(target)
+    if target is not None and not 0 < as_number(target, "target") < 1:
+        raise UsageError(f"target is a fraction of the first error, above 0 and below 1, not {target!r}.")
+    return None if target is None else as_number(target, "target")
 
 
 def _with_measure(task: Task, measure: str) -> Task:

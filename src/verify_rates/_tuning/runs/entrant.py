@@ -37,7 +37,7 @@ from verify_rates._tuning.question.entries import DELAY, Entry, choose_compresso
 from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.asynchronous_costs import AsynchronousCosts
-from verify_rates._tuning.runs.runner import Runner
+from verify_rates._tuning.runs.runner import MIN_FRESH_SEEDS, Runner
 from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._gradient_accumulation import is_noisy
@@ -120,6 +120,7 @@ class Entrant:
             overshoot=plan.overshoot,
             cores=plan.cores,
             training_seeds=plan.training_seeds,
+            fewest_seeds=MIN_FRESH_SEEDS if plan.most_seeds else plan.seeds,  # the user has given their number
             workers=self.costs.workers if isinstance(self.costs, AsynchronousCosts) else None,
         )
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from dataclasses import replace
+from functools import partial
 from typing import NamedTuple
 
 import numpy as np
@@ -24,7 +25,8 @@ from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs import schedule_tuner
 from verify_rates._tuning.runs.coordinates import DIGITS, Coordinate
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import MAX_STABILITY_STEPS, Convergence
+from verify_rates._tuning.runs.runner import MAX_STABILITY_STEPS, Convergence, Runner
+from verify_rates._tuning.runs.seed_counts import FEWEST_RECORDS, TRIAL_SECONDS
 from verify_rates._tuning.runs.step_size_search import (
     BETTER,
     HORIZON_GROWTH,
@@ -39,6 +41,7 @@ from verify_rates._tuning.runs.step_size_search import (
     survey_step_sizes,
 )
 from verify_rates.solvers._engine.batched_measures import LARGE_DATA
+from verify_rates.theory._quadratic.prediction.curve import STAYS
 
 with later():
     from scipy.optimize import minimize
@@ -50,8 +53,6 @@ GAIN = 0.9  # another descent follows if one has cut the steps to this fraction
 CHEAP_RUN = 200  # steps; on small data, such runs always get two whole descents
 RESOLUTION = 0.3  # a descent ends with a simplex of this size
 SEEDS, MOST_SEEDS = 4, 16  # with few seeds, the many trials fit their luck
-TRIAL_SECONDS = 0.05  # a trial gets more than the fewest seeds within this estimate
-RECORDS = 30  # of a trial; on large data, its exact errors cost more than its steps
 SHORT_HORIZON = 1600  # steps; longer runs vary all values only once some run has arrived
 NEARLY = 2  # times the target
 SLACK = 1.15  # the trials of a descent are cut at this multiple of the fewest steps before it
@@ -75,7 +76,7 @@ class JointSearch:
         self._entrant = entrant
         self._choice = choice
         self._max_steps = max_steps
-        self._runner = replace(entrant.runner, search_seeds=SEEDS, search_records=RECORDS)
+        self._runner = replace(entrant.runner, search_seeds=SEEDS, search_records=FEWEST_RECORDS)
         self._eps = entrant.runner.eps(entrant.task)
         self._target = entrant.runner.relative_target(entrant.task)
 
@@ -90,6 +91,7 @@ class JointSearch:
         self._arrivals: dict[Point, Convergence] = {}
         self._scores_last_error = False  # in place of the steps to the target
         self._rejected: dict[Point, float] = {}  # the steps of runs that have arrived, and then left the target
+        self._has_surveyed = False
         self._has_gained = False  # by the last descent
 
     def search(self, start: Start) -> Found:
@@ -124,9 +126,9 @@ class JointSearch:
         choice, gamma = self._read(point)
         return Found(choice, Tuned(gamma, self._arrivals[tuple(point)], self._horizon, Ending.REACHED))
 
-    def lower_last_error(self, gamma: float, steps: int) -> tuple[Choice, float]:
+    def lower_last_error(self, runner: Runner, gamma: float, steps: int) -> tuple[Choice, float]:
         """Return the values and the learning rate with the least error after so many steps."""
-        self._horizon, self._scores_last_error = steps, True
+        self._runner, self._horizon, self._scores_last_error = runner, steps, True
         return self._read(self._descend(self._scan(self._point_of(gamma, self._choice)), direction=1))
 
     def _count_seeds(self, horizon: float) -> int:
@@ -151,7 +153,7 @@ class JointSearch:
         """Lower the last error of a schedule of this length, and then find the shortest one at these values."""
         entrant = self._entrant
         runs = schedule_tuner.Schedules(entrant.runner, entrant.task, entrant.complete(self._choice))
-        choice, gamma = self.lower_last_error(start.gamma, runs.round_up(start.steps))
+        choice, gamma = self.lower_last_error(entrant.runner, start.gamma, runs.round_up(start.steps))
         start, settings = Start(gamma, start.steps, is_close=True), entrant.complete(choice)
         tuned = schedule_tuner.search_step_size(
             entrant.runner, entrant.task, settings, self._eps, start, self._max_steps
@@ -163,11 +165,16 @@ class JointSearch:
     def _begin(self, point: np.ndarray, horizon: float) -> np.ndarray:
         """Start afresh with runs of this length: make them stable, tune the learning rate alone, and then all."""
         self._horizon = horizon
+        self._runner = self._runner.fit_to_cost(
+            self._entrant.task, self._entrant.complete(self._choice), STAYS * horizon
+        )
         self._scores.clear()
         halving = np.array([1, *(one.is_share for one in self._coordinates.values())])
         safer = (point - count * halving for count in range(MAX_HALVINGS))
         point = next((one for one in safer if self._score(one) < self._score_of_miss(1)), point)
         point = self._tune_length(point)
+        if self._runner.is_dear and not self._arrivals:  # its values wait for runs that arrive
+            return point
         if (scanned := self._scan(point)) is not point:
             point = self._tune_length(scanned)
         is_nearly_there = self._score(point) < self._score_of_miss(NEARLY * self._target)
@@ -183,23 +190,30 @@ class JointSearch:
         """
         choice, gamma = self._read(min(self._rejected, key=self._rejected.__getitem__))
         steps = int(min(MAX_STABILITY_STEPS, self._max_steps))
-        choice, gamma = JointSearch(self._entrant, choice, steps).lower_last_error(gamma, steps)
+        choice, gamma = JointSearch(self._entrant, choice, steps).lower_last_error(self._entrant.runner, gamma, steps)
         self._work_left = max(self._work_left, min(LONGEST_RUNS * steps, MAX_WORK))
         return self._begin(self._point_of(gamma, choice), steps)
 
     def _tune_length(self, point: np.ndarray) -> np.ndarray:
-        """Double or halve the length of a step while that helps."""
+        """Tune the length of a step.  Dear runs are surveyed once, unless they have not learnt much."""
         along = np.eye(len(point))[0]
-
-        def is_better(move: float, other: float) -> bool:
-            return self._score(point + move * along) < self._score(point + other * along)
 
         def has_learnt(move: float) -> bool:
             return self._score(point + move * along) < self._score_of_miss(STALLED)
 
-        move = survey_step_sizes(is_better, has_learnt) if self._entrant.task.is_accuracy else 0
-        move = climbed(is_better, move, [1], (-MAX_HALVINGS, MAX_HALVINGS))
+        if self._entrant.task.is_accuracy and not (self._runner.is_dear and self._has_surveyed and has_learnt(0)):
+            self._has_surveyed = True
+            point = point + survey_step_sizes(partial(self._is_better, point, along), has_learnt) * along
+        return self._climb(point, axis=0)
+
+    def _climb(self, point: np.ndarray, axis: int) -> np.ndarray:
+        """Double or halve one coordinate while that helps."""
+        along = np.eye(len(point))[axis]
+        move = climbed(partial(self._is_better, point, along), 0, [1], (-MAX_HALVINGS, MAX_HALVINGS))
         return self._clipped(point + move * along)
+
+    def _is_better(self, point: np.ndarray, along: np.ndarray, move: float, other: float) -> bool:
+        return self._score(point + move * along) < self._score(point + other * along)
 
     def _scan(self, point: np.ndarray) -> np.ndarray:
         """Try each value across its range, and move it to its best place.  Return ``point`` itself if none moves."""
@@ -217,7 +231,11 @@ class JointSearch:
         if SLACK * self._fewest_steps < GAIN * self._horizon:
             self._horizon, self._scores, self._arrivals = SLACK * self._fewest_steps, {}, {}
         self._score(point)
-        self._run_nelder_mead(point, direction)
+        if self._runner.is_dear:  # a simplex takes too many trials
+            for axis in range(1, len(point)):
+                point = self._climb(point, axis)
+        else:
+            self._run_nelder_mead(point, direction)
         if self._fastest_stable() is None:
             self._horizon, self._scores, self._arrivals = earlier
         best = self._fastest_stable() or min(self._scores, key=self._scores.__getitem__)
@@ -307,7 +325,7 @@ class JointSearch:
     def _try_to_end(self, point: Point) -> float:
         """Score a run by its last error."""
         choice, gamma = self._read(point)
-        runs = schedule_tuner.Schedules(self._entrant.runner, self._entrant.task, self._entrant.complete(choice))
+        runs = schedule_tuner.Schedules(self._runner, self._entrant.task, self._entrant.complete(choice))
         self._work_left -= self._horizon
         return runs.mean_final_error(gamma, int(self._horizon))
 

@@ -41,7 +41,13 @@ from verify_rates._tuning.runs.divergence import (
     leaves_target,
     seeds_leave_doubt,
 )
-from verify_rates._tuning.runs.seed_counts import FEWEST_RECORDS, affordable_seeds
+from verify_rates._tuning.runs.seed_counts import (
+    DEAR_MEASURING_SECONDS,
+    DEAR_SECONDS,
+    FEWEST_RECORDS,
+    STABILITY_SECONDS,
+    seconds_of_seed,
+)
 from verify_rates._work.process_pool import shared_out
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.result_cache import Kept
@@ -53,6 +59,7 @@ from verify_rates.solvers._engine.proximal import NOT_SOLVED
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers._losses import as_error
 from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.base import FLOAT_BITS, index_bits
@@ -81,7 +88,6 @@ STABILITY_LENGTHS = (375, 750, 1500, MAX_STABILITY_STEPS)
 STABILITY_FACTOR = 20  # that run is this many times as long as the run to the accuracy
 STABILITY_SEEDS = 4, 16  # the fewest and the most of that run, if two leave a doubt
 NOISY_RECORDS = 240  # of that run at most, if it is random
-STABILITY_SECONDS = 0.5  # for these seeds
 DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
 FRESH_SEED_OFFSET = 10**6  # is added to the seed for runs that confirm a finding
 PROBE_STEP = 1e-6  # gamma L of a step so short that the gradient does not change over it
@@ -196,6 +202,7 @@ class Runner:
     uncompiled : why its runs have fallen back to NumPy.
     workers : of an asynchronous method at some settings.  Their time line gives a run its arrivals and its tau.
     search_seeds, search_records : of a run during tuning.  On a loss it has the ``training_seeds``.
+    fewest_seeds : that measure dear runs.  ``fit_to_cost`` tells whether a run ``is_dear``.
     """
 
     method: Method
@@ -215,6 +222,8 @@ class Runner:
     search_seeds: int = SEARCH_SEEDS
     search_records: int = SEARCH_RECORDS
     training_seeds: int = 1
+    fewest_seeds: int = MIN_FRESH_SEEDS
+    is_dear: bool = False
 
     def eps(self, task: Task) -> float:
         """Return the error that the runs must reach on this task."""
@@ -257,6 +266,8 @@ class Runner:
 
     def first_error(self, task: Task) -> float:
         """Return the error at the start.  If it is not among the task's constants, a run of one step records it."""
+        if task.is_training:
+            return task.first_loss
         if not (size_of(self.measure) or self.measure == task.error):
             symbol = MEASURES[self.measure_name].first_symbol
             return task.first_distance if symbol == "D" else task.values[symbol]
@@ -454,7 +465,7 @@ class Runner:
 
         For Adam, signs and Muon this is a length, which does not change with the scale of the function.
         """
-        inverse_L = 1 / task.values.get("L", 1.0)
+        inverse_L = 1 / (task.smoothness or 1.0)
         is_float32 = self.options.get("dtype", getattr(task.problem, "usual_dtype", "")) == "float32"
         probe = inverse_L * (FLOAT32_PROBE_STEP if is_float32 else PROBE_STEP)
         steps = 2 * self.lag(settings)
@@ -466,7 +477,7 @@ class Runner:
             once, twice = rms_distance(probe), rms_distance(2 * probe)
             if not (once > 0 and abs(twice / once - 2) < LINEARITY_TOLERANCE):
                 return [inverse_L]  # the move is not proportional to the step size, so it cannot be scaled
-            distance_of_gd = steps * inverse_L * math.sqrt(task.values["G0"])
+            distance_of_gd = steps * inverse_L * math.sqrt(task.first_gradient)
             return [probe * distance_of_gd / once]
 
         return self.cache.get(self.cache_key("unit", task, self._settings_key(settings)), scale_probe)[0]
@@ -565,14 +576,25 @@ class Runner:
         usual, fewest = (self.seeds, MIN_FRESH_SEEDS) if fresh else (self.search_seeds, 1)
         return min(usual, max(fewest, int(usual * LONG_RUN / steps)))
 
+    def fit_to_cost(self, task: Task, settings: Settings, steps: float) -> Runner:
+        """Return the runner for runs of this length.  Dear ones are searched on one seed, and measured on few."""
+        if (seconds := self.seconds_of_seed(task, settings, steps)) <= DEAR_SECONDS:
+            return self
+        seeds = min(self.seeds, max(self.fewest_seeds, int(DEAR_MEASURING_SECONDS / seconds)))
+        return replace(self, seeds=seeds, search_seeds=1, training_seeds=1, search_records=FEWEST_RECORDS, is_dear=True)
+
     def affordable_seeds(self, task: Task, settings: Settings, steps: float, seconds: float) -> int:
-        """Return how many runs of this length fit into about so many seconds."""
+        """Return how many runs of this length fit into about so many seconds; 0 if their cost is only a guess."""
+        return 0 if is_own(task.problem) else int(seconds / self.seconds_of_seed(task, settings, steps))
+
+    def seconds_of_seed(self, task: Task, settings: Settings, steps: float) -> float:
+        """Estimate the time of one run of this length."""
         hyper, options = self._arguments_of(task, Run(Choice(settings), PROBE_STEP, 1, 1, seeds=1, seed=self.seed))
         engine, dtype = options.pop("engine", "numba"), options.pop("dtype", "float64")
         length = math.ceil(steps)
         plan = make_plan(self.method, task.problem_at(batches_of(settings)), hyper, steps=1, **options)
         plan = replace(plan, steps=length, records=np.linspace(0, length, FEWEST_RECORDS, dtype=np.int64))
-        return affordable_seeds(plan, "numpy" if self.uncompiled else engine, seconds, is_double=dtype == "float64")
+        return seconds_of_seed(plan, "numpy" if self.uncompiled else engine, is_double=dtype == "float64")
 
     def _arguments_of(self, task: Task, run: Run) -> tuple[dict[str, float | list[float]], dict]:
         """Translate the run into the hyper-parameters and the further options of ``simulate``."""

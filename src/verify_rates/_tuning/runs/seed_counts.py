@@ -16,22 +16,30 @@ from verify_rates.solvers._user_errors import is_own
 
 MOST_SEEDS = 256  # of a reported time
 MOST_SEEDS_ON_A_MAP = 64  # since it has many cells
+COSTLY_FACTOR = 4  # a noisy time may get so many times the usual seeds, unless its runs are dear
 PRECISION = 1.05  # an interval that spans this factor needs no more seeds
+FEWEST_RECORDS = 30  # of a run with many seeds, and of a trial that is dear or one of many
+
+# All budgets of the tuner, in estimated seconds.
+TRIAL_SECONDS = 0.05  # for the seeds of a trial in a joint search
+DEAR_SECONDS = 0.25  # a run is dear if one seed takes longer
+STABILITY_SECONDS = 0.5  # for the seeds that look for a late divergence
 MEASURING_SECONDS = 3.0  # for the seeds of one reported time
-COSTLY_FACTOR = 4  # a noisy time may get so many times the usual seeds, whatever they cost
-FEWEST_RECORDS = 30  # of a run with many seeds
+DEAR_MEASURING_SECONDS = 16.0  # dear runs get fewer seeds than usual if these would take longer
 
 SEED_SECONDS = 2e-4  # to set a seed up
 PRICED_SEEDS = 16  # the array engine runs several seeds at once, so the price of one is taken from so many
 
 
+def seconds_of_seed(plan: Plan, engine: object, *, is_double: bool) -> float:
+    """Estimate the time of one run of this plan.  For a user's own problem, it is only a guess."""
+    engine = "numpy" if is_own(plan.compressor) else engine  # Numba may refuse it
+    return SEED_SECONDS + expected_seconds(engine, plan, PRICED_SEEDS, is_double=is_double) / PRICED_SEEDS
+
+
 def affordable_seeds(plan: Plan, engine: object, seconds: float, *, is_double: bool) -> int:
     """Return how many runs of this plan fit into the seconds; 0 if the cost of a step is unknown."""
-    if is_own(plan.problem) or getattr(plan.problem, "runs_on_arrays", False):
-        return 0
-    engine = "numpy" if is_own(plan.compressor) else engine  # Numba may refuse it
-    each = expected_seconds(engine, plan, PRICED_SEEDS, is_double=is_double) / PRICED_SEEDS
-    return int(seconds / (SEED_SECONDS + each))
+    return 0 if is_own(plan.problem) else int(seconds / seconds_of_seed(plan, engine, is_double=is_double))
 
 
 def factor_on_seeds(span: float, most: float) -> int:

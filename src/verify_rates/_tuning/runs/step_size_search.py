@@ -24,9 +24,11 @@ from verify_rates._support.line_search import climbed, surveyed
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.divergence import has_stopped_falling
 from verify_rates._tuning.runs.runner import LONG_RUN, MAX_STEPS, Convergence, Runner
+from verify_rates.theory._quadratic.prediction.curve import STAYS
 
 FIRST_HORIZON_IN_LAGS = 100  # a lag is the steps until a gradient has reached every worker
 ACCURACY_HORIZON_IN_LAGS = 10  # the same for an accuracy, which rises long before the error is small
+FIRST_RATE = 2.0**-6  # of a dear model without constants; between the usual ones of SGD and of Adam
 MAX_FIRST_HORIZON = 3200  # steps, unless a gradient is under way for longer
 HORIZON_GROWTH = 4  # factor between two horizons
 NEARLY_ALL = 0.6  # a horizon with this fraction of the allowed steps gets them all, which saves one climb
@@ -78,11 +80,13 @@ class Tuned(NamedTuple):
 def guess_start(runner: Runner, task: Task, settings: Settings) -> Start:
     """Guess a step size and a length without a prediction.  Long steps fail quickly, so the guess is rather long."""
     lag = runner.lag(settings)
-    # The natural step size moves as far as gradient descent does at 1/L.  A delay of tau rounds divides it by 1 + tau.
-    gamma = runner.natural_step_size(task, settings) * runner.steps_per_round(settings) / lag
     lags = ACCURACY_HORIZON_IN_LAGS if task.is_accuracy else FIRST_HORIZON_IN_LAGS
     steps = min(lags * lag, max(MAX_FIRST_HORIZON, 2 * lag))
-    return Start(gamma, steps, is_close=False)
+    if runner.is_dear and task.smoothness is None:  # its exact gradient costs as much as a whole run
+        return Start(FIRST_RATE, steps, is_close=False)
+    task.require_gradient()
+    # The natural step size moves as far as gradient descent does at 1/L.  A delay of tau rounds divides it by 1 + tau.
+    return Start(runner.natural_step_size(task, settings) * runner.steps_per_round(settings) / lag, steps, False)
 
 
 def survey_step_sizes(
@@ -109,7 +113,9 @@ def search_step_size(
     final_errors: list[float] = []  # the best one at each horizon so far
     while True:
         climb = _StepSizeClimb(runner, task, settings, eps, gamma, horizon)
-        best_gamma, run = climb.best(is_close=start.is_close and not final_errors)
+        # Dear runs are surveyed once, unless none of them has learnt much.
+        surveys = not (climb.runner.is_dear and min(final_errors, default=1) < STALLED)
+        best_gamma, run = climb.best(is_close=start.is_close and not final_errors, surveys=surveys)
         if math.isinf(run.steps):
             best_gamma, run = climb.search_below_rise(best_gamma)
         if math.isinf(run.steps) and _has_stalled([*final_errors, run.relative_error]):
@@ -131,7 +137,7 @@ def search_step_size(
         if horizon >= max_steps:
             return Tuned(best_gamma, run, horizon, Ending.CUT)
 
-        gamma = best_gamma if run.relative_error < UNMOVED else start.gamma
+        gamma = best_gamma if run.relative_error < (STALLED if climb.runner.is_dear else UNMOVED) else start.gamma
         horizon *= HORIZON_GROWTH
         if NEARLY_ALL * max_steps < horizon:
             horizon = max_steps
@@ -139,22 +145,23 @@ def search_step_size(
 
 def confirm_step_size(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
     """Refine the step size of a search, shorten it if it is unstable, and measure it with fresh seeds."""
-    has_converged = found.ending is Ending.REACHED
-    if has_converged and (found.convergence.steps <= SHORT_RUN or not runner.is_random(task, settings)):
+    has_converged, steps = found.ending is Ending.REACHED, found.convergence.steps
+    is_short = steps <= SHORT_RUN and not runner.fit_to_cost(task, settings, STAYS * steps).is_dear
+    if has_converged and (is_short or not runner.is_random(task, settings)):
         found = _refine_step_size(runner, task, settings, eps, found)
 
     divisor = 1.0 if found.convergence.diverged else 2 ** _halvings_to_stable(runner, task, settings, eps, found)
     gamma = found.gamma / divisor
     if not has_converged:
         return found._replace(gamma=gamma)
-    return measure_at_or_below(runner, task, settings, eps, gamma, expected=divisor * found.convergence.steps)
+    return measure_at_or_below(runner, task, settings, eps, gamma, expected=divisor * steps)
 
 
 def measure_step_size(
     runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
 ) -> Tuned:
     """Run fresh seeds at this step size.  They are given up long after the ``expected`` steps."""
-    horizon = min(PATIENCE * expected, MAX_STEPS)
+    runner, horizon = runner.fit_to_cost(task, settings, STAYS * expected), min(PATIENCE * expected, MAX_STEPS)
     convergence = runner.run_to_accuracy(task, settings, gamma, eps, horizon, fresh=True)
     return Tuned(gamma, convergence, horizon, Ending.REACHED if convergence.steps < math.inf else Ending.CUT)
 
@@ -233,8 +240,8 @@ def is_at_floor(runner: Runner, task: Task, missed: Convergence) -> bool:
     Gradient descent with the step size gamma lowers the logarithm of its error by gamma mu in every step, and one that
     keeps the fraction delta of the entries by delta times as much.
     """
-    run, mu = missed.run, task.values.get("mu", 0.0)
-    if missed.steps < math.inf or missed.relative_error <= runner.relative_target(task) or not (task.convex and mu):
+    run, mu = missed.run, task.convex and task.values.get("mu", 0.0)
+    if missed.steps < math.inf or missed.relative_error <= runner.relative_target(task) or not mu:
         return False
     if task.is_training or runner.is_mean or runner.is_random(task, run.settings):
         return False
@@ -245,7 +252,7 @@ def is_at_floor(runner: Runner, task: Task, missed: Convergence) -> bool:
 
 def _as_gradient_step(runner: Runner, task: Task, settings: Settings, gamma: float) -> float:
     """Return the step size at which gradient descent moves as far as the method does at gamma."""
-    return gamma / runner.natural_step_size(task, settings) / task.values.get("L", 1.0)
+    return gamma / runner.natural_step_size(task, settings) / (task.smoothness or 1.0)
 
 
 class _StepSizeClimb:
@@ -254,7 +261,7 @@ class _StepSizeClimb:
     def __init__(
         self, runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, horizon: float
     ) -> None:
-        self.runner = runner
+        self.runner = runner.fit_to_cost(task, settings, STAYS * horizon)
         self.task = task
         self.settings = settings
         self.eps = eps
@@ -297,17 +304,18 @@ class _StepSizeClimb:
     def _log_factor(self, gamma: float) -> float:
         return round(2 * math.log2(gamma / self.gamma)) / 2  # the climb has moved in halves
 
-    def best(self, is_close: bool, log_factor: float = 0.0) -> tuple[float, Convergence]:
+    def best(self, is_close: bool, log_factor: float = 0.0, surveys: bool = True) -> tuple[float, Convergence]:
         """Return the best step size and its run.  The climb moves by factors of 2, and then of sqrt(2)."""
         while self._run(log_factor).diverged and log_factor > -MAX_HALVINGS:
             log_factor -= 1
         ends = (-MAX_HALVINGS, MAX_HALVINGS)
         is_worth_refining = True
         if not is_close:
-            if self.task.is_accuracy:
+            if self.task.is_accuracy and surveys:
                 log_factor = survey_step_sizes(self.is_better, self._has_learnt, log_factor)
             log_factor = climbed(self.is_better, log_factor, [1], ends)
-            is_worth_refining = self.horizon <= LONG_RUN or self._run(log_factor).steps < math.inf
+            is_cheap = self.horizon <= LONG_RUN and not self.runner.is_dear
+            is_worth_refining = is_cheap or self._run(log_factor).steps < math.inf
         if is_worth_refining:  # long runs that fail are not
             log_factor = climbed(self.is_better, log_factor, [0.5], ends)
         return self.gamma * 2**log_factor, self._run(log_factor)

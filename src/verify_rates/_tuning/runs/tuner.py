@@ -110,7 +110,8 @@ class Tuner:
         runner, settings = self._runner_and_settings(choice)
         task, known = self._entrant.task, confirmed.convergence
         affordable = runner.affordable_seeds(task, settings, STAYS * known.steps, MEASURING_SECONDS)
-        most = min(max(COSTLY_FACTOR, affordable / known.run.seeds), self._entrant.plan.most_seeds / runner.seeds)
+        fullest = replace(runner, seeds=self._entrant.plan.most_seeds).fit_to_cost(task, settings, STAYS * known.steps)
+        most = min(max(COSTLY_FACTOR, affordable / known.run.seeds), fullest.seeds / runner.seeds)
         factor = factor_on_seeds(known.span, most)
         if factor == 1:
             return confirmed
