@@ -188,6 +188,14 @@ def _require_unchanged(model: Model, original: nn.Module, x: np.ndarray) -> None
         )
 
 
+def has_steady_batches(model: Model, samples: Samples) -> bool:
+    """Whether one seed gives the same batch twice.  A Dataset may draw from a generator of its own."""
+    if samples.columns is not None:
+        return True
+    first, second = (tensors_in(model.take(samples, _rows(samples, model.batch), 0)) for _ in range(2))
+    return len(first) == len(second) and all(map(is_same, first, second))
+
+
 def is_same(tensor: torch.Tensor, other: torch.Tensor) -> bool:
     one, other = tensor.detach().to_dense(), other.detach().to_dense().to(tensor)
     return one.shape == other.shape and bool(((one == other) | (one.isnan() & other.isnan())).all())

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from types import ModuleType
@@ -108,21 +109,44 @@ class Network(Sharded, LocallySmooth):
         """One-hot labels."""
         return np.eye(self.classes)[self.y.astype(int)]
 
-    def _one(self, A: np.ndarray, marks: np.ndarray, w: np.ndarray, xp: ModuleType) -> np.ndarray:
-        """Gradient of the mean loss of these samples, by the chain rule backwards."""
+    def _chain(
+        self, A: np.ndarray, marks: np.ndarray, w: np.ndarray, xp: ModuleType
+    ) -> list[tuple[np.ndarray, np.ndarray]]:
+        """For each layer, the slopes of the samples' mean loss at its outputs, and its inputs."""
         H, logits = self._forward(A, w, xp)
         slopes = (shares_of(logits, xp) - marks) / A.shape[0]
         inner = xp.matmul(slopes, self._layers(w, xp)[1][:, :-1]) * (1 - H * H)
+        return [(inner, A), (slopes, H)]
+
+    def _one(self, A: np.ndarray, marks: np.ndarray, w: np.ndarray, xp: ModuleType) -> np.ndarray:
+        """Gradient of the mean loss of these samples."""
         parts = [
-            xp.concat([xp.matmul(s.T, v), xp.sum(s, axis=0)[:, None]], axis=1) for s, v in ((inner, A), (slopes, H))
+            xp.concat([xp.matmul(s.T, v), xp.sum(s, axis=0)[:, None]], axis=1) for s, v in self._chain(A, marks, w, xp)
         ]
         return xp.concat([xp.reshape(part, (-1,)) for part in parts])
 
     def _gradients(self, rows: list[Any], x: np.ndarray, xp: ModuleType) -> np.ndarray:
+        if xp is np:
+            return self._gradients_in_place(rows, np.asarray(x, float))
         W = self._on(xp, "_origin") + x
         own = [W if W.ndim == 1 else W[i, :] for i in range(len(rows))]
         gradients = [self._one(*self._samples(r, xp), w, xp) for r, w in zip(rows, own, strict=True)]
         return xp.stack(gradients) + self.lam * W
+
+    def _gradients_in_place(self, rows: Sequence[slice | np.ndarray], x: np.ndarray) -> np.ndarray:
+        """The same for NumPy, in the format of x.  With many weights, copies would take as long as the products."""
+        out, origin = np.empty((len(rows), self.d), x.dtype), self._origin.astype(x.dtype, copy=False)
+        w = np.empty_like(origin)
+        for i, own in enumerate(rows):
+            if i == 0 or x.ndim == 2:
+                np.add(origin, x if x.ndim == 1 else x[i], out=w)
+            A, marks = (table[own].astype(x.dtype, copy=False) for table in (self.A, self._marked))
+            for layer, (slopes, inputs) in zip(self._layers(out[i], np), self._chain(A, marks, w, np), strict=True):
+                np.matmul(slopes.T, inputs, out=layer[:, :-1])
+                layer[:, -1] = slopes.sum(axis=0)
+            if self.lam:
+                out[i] += self.lam * w
+        return out
 
     def _samples(self, rows: slice | np.ndarray, xp: ModuleType) -> tuple[np.ndarray, np.ndarray]:
         """The features and the one-hot labels of these rows."""
@@ -135,20 +159,25 @@ class Network(Sharded, LocallySmooth):
     def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
         return self._gradients([self._own(i) for i in range(self.n)], x, xp)
 
-    def _drawn_rows(self, gens: list[np.random.Generator]) -> list[np.ndarray]:
-        sizes = zip(gens, self.offsets[:-1], self._sizes, strict=True)
-        return [first + (gen.random(self.batch) * m).astype(np.int64) for gen, first, m in sizes]
+    def _drawn_rows(self, workers: Iterable[int], gens: list[np.random.Generator]) -> list[np.ndarray]:
+        pairs = zip(workers, gens, strict=True)
+        return [self.offsets[i] + (gen.random(self.batch) * self._sizes[i]).astype(np.int64) for i, gen in pairs]
 
     def _sampled(self, x: np.ndarray, gens: list[np.random.Generator], xp: ModuleType) -> np.ndarray:
-        return self._gradients(self._drawn_rows(gens), x, xp)
+        return self._gradients(self._drawn_rows(range(self.n), gens), x, xp)
 
     @property
     def _leaves_workers_out(self) -> bool:
         return self.noise == "batch" or not self.stochastic
 
-    def _grads_of_some(self, workers: np.ndarray, x: np.ndarray, gens: list[np.random.Generator]) -> np.ndarray:
-        rows = self._drawn_rows(gens) if self.stochastic else [self._own(i) for i in range(self.n)]
-        return self._gradients([rows[i] for i in workers], x if x.ndim == 1 else x[workers], np)
+    @property
+    def _draws_a_gradient(self) -> int:
+        return (self.batch or 0) if self.stochastic else 0
+
+    def _grads_of_some(self, workers: np.ndarray, x: np.ndarray, gens: list[np.random.Generator] | None) -> np.ndarray:
+        if gens is not None and self.stochastic:
+            return self._gradients_in_place(self._drawn_rows(workers, gens), x)
+        return self._gradients_in_place([self._own(i) for i in workers], x)
 
     def _within(self, reach: float) -> Curvature:
         R = up(reach + float(np.linalg.norm(self._origin)) * (1 + gamma(self.d + 4)), 2)

@@ -123,12 +123,11 @@ class Softmax(_LinearProblem):
     def _leaves_workers_out(self) -> bool:
         return self._draws_rows or not self.stochastic
 
-    def _grads_of_some(self, workers: np.ndarray, x: np.ndarray, gens: list[np.random.Generator]) -> np.ndarray:
-        points = x if x.ndim == 1 else x[workers]
-        if self.stochastic:
-            return self._sampled_for_seeds(points.reshape(-1, 1, self.d), self._drawn_rows(gens)[workers])[:, 0]
+    def _grads_of_some(self, workers: np.ndarray, x: np.ndarray, gens: list[np.random.Generator] | None) -> np.ndarray:
+        if gens is not None and self.stochastic:
+            return self._sampled_for_seeds(x.reshape(-1, 1, self.d), self._drawn_rows_of(workers, gens))[:, 0]
         parts = (self._parts[i] for i in workers)
-        return np.array(list(self._loss_grads(points, parts))) + self._penalty_grad(points)
+        return np.array(list(self._loss_grads(x, parts))) + self._penalty_grad(x)
 
     # --- many points at once ------------------------------------------------------------------------------------------
 

@@ -12,6 +12,7 @@ Annotations say ``ndarray`` for the arrays of all these libraries, and ``xp`` is
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import KW_ONLY, dataclass, replace
@@ -21,6 +22,7 @@ from typing import ClassVar, NamedTuple, Protocol, cast
 import numpy as np
 from numpy import ndarray
 
+from verify_rates._support.calls import until_next_call
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._chunks import dct_basis, in_chunks, largest_divisor
 from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Seed, Trial, _LaterTwins, generators
@@ -67,9 +69,10 @@ class LeavesWorkersOut(Protocol):
     """A problem that can compute the gradients of some workers alone."""
 
     _leaves_workers_out: bool  # with its kind of noise
+    _draws_a_gradient: int  # the uniform numbers that it takes from the worker's generator
 
-    def _grads_of_some(self, workers: ndarray, x: ndarray, gens: Generators) -> ndarray:
-        """Their rows of ``grads(x, gens)``.  The generators of all workers advance as they do there."""
+    def _grads_of_some(self, workers: ndarray, x: ndarray, gens: Generators | None) -> ndarray:
+        """Their rows of ``grads``, in a new array.  ``gens`` and the rows of x are those of these workers alone."""
 
 
 def to_host(v: ndarray) -> ndarray:
@@ -110,6 +113,7 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     reads: Reads | None = None  # for a step that calls stale
     idle_plan: Plan | None = None  # of a run whose undrawn workers may be idle
     foreseen: list[bool] | None = None  # the sample at the end of this round, if it was drawn ahead
+    remembers_start: bool = False  # the losses of steps 0 and 1 are kept until the user's call ends
 
     reading = "a run"
     keeps_queues: ClassVar[bool] = True  # the queue that ``delay`` returns is the one that its next call gets
@@ -151,8 +155,12 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
 
     def grad(self, x: ndarray) -> ndarray:
         if self.idle_plan and not self.exact and (drawn := self._foresee(self.idle_plan)):
-            workers, points = np.flatnonzero(drawn), to_host(x)
-            some = cast(LeavesWorkersOut, self.problem)._grads_of_some(workers, points, self.gens)
+            problem, workers, points = cast(LeavesWorkersOut, self.problem), np.flatnonzero(drawn), to_host(x)
+            if count := problem._draws_a_gradient:
+                for gen in itertools.compress(self.gens, np.logical_not(drawn)):
+                    gen.random(count)
+            own = points if points.ndim == 1 else points[workers]
+            some = problem._grads_of_some(workers, own, [self.gens[i] for i in workers])
             gradients = np.zeros((self.problem.n, self.problem.d), some.dtype)
             gradients[workers] = some
             return self.xp.asarray(gradients)
@@ -394,10 +402,10 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
         """The training loss or the held-out loss of the mean model."""
         model = to_host(self.consensus(x))
         if not held_out:
-            return self.problem.value(model)
+            return self._evaluated(self.problem.value, model)
         if not has_held_out(self._with_samples):
             raise Unsupported(f"held_out_loss: {self.problem.name} has no held-out data; measure loss instead")
-        return cast(HasHeldOut, self._with_samples).held_out_value(model)
+        return self._evaluated(cast(HasHeldOut, self._with_samples).held_out_value, model)
 
     def accuracy_at(self, x: ndarray) -> float:
         """The held-out accuracy of the mean model."""
@@ -406,7 +414,13 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
             raise Unsupported(f"held_out_accuracy: {problem.name} predicts no classes; measure a loss instead")
         if not has_held_out(problem):
             raise Unsupported(f"held_out_accuracy: {problem.name} has no held-out data; give it the option held_out")
-        return cast(Classifier, problem)._held_out_accuracy(to_host(self.consensus(x)))
+        return self._evaluated(cast(Classifier, problem)._held_out_accuracy, to_host(self.consensus(x)))
+
+    def _evaluated(self, function: Callable[[ndarray], float], model: ndarray) -> float:
+        """The checks, the trial steps and the runs of one call all measure the start, by a pass over the data."""
+        if self.remembers_start and self.t <= 1:
+            return _remembered(function, model.tobytes(), model.dtype)
+        return function(model)
 
     def gap(self, x: ndarray) -> float:
         self._check("gap", x, 1)
@@ -421,6 +435,11 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
 
     def consensus(self, x: ndarray) -> ndarray:
         return x if x.ndim == 1 else self.mean(x)
+
+
+@until_next_call
+def _remembered(function: Callable[[ndarray], float], model: bytes, dtype: np.dtype) -> float:
+    return function(np.frombuffer(model, dtype).copy())
 
 
 def _mean_bits(compressor: Compressor, messages: ndarray) -> float:
@@ -501,10 +520,45 @@ class Run:
         is_plain = xp is np or getattr(plan.problem, "runs_on_arrays", False)  # other gradients stay in their library
         self.world.idle_plan = plan if plan.idle_round and is_plain and self.world.allows_idle else None
         self.t = 0
-        self.out = plan.empty_trial()
-        self.total = np.zeros(plan.size)
         self.paused_at = -1
         self.slides = self.world.keeps_queues and xp.__name__.startswith(_WRITABLE)
+        self._begin()
+
+    # --- how the state and its sum are kept ---
+
+    def _begin(self) -> None:
+        self.out = self.plan.empty_trial()
+        self.total = np.zeros(self.plan.size)
+
+    def _resume(self) -> ArrayState:
+        self._sums = state_of(self.plan, self.total, self.world.xp)._asdict()
+        return state_of(self.plan, self.out.final, self.world.xp)
+
+    def _suspend(self, first: ArrayState, last: ArrayState) -> None:
+        if self.world.xp is not np:  # NumPy's fields are views of self.total
+            self.total = _flat(self._sums.values())
+        self._sums = {}
+        final = self.out.final if last is first else _flat(last)
+        self.out = self.out._replace(final=final, diverged=not np.isfinite(final).all())
+
+    def _add_to_average(self, s: ArrayState) -> None:
+        for name in self.plan.measured:
+            self._sums[name] += getattr(s, name)
+
+    def _average(self) -> ArrayState:
+        for name in self.plan.measured:
+            self.plan.split(self.total)[name] /= self.plan.counted("average")
+        return state_of(self.plan, self.total, self.world.xp)
+
+    # --- steps and records ---
+
+    def step(self, s: ArrayState, h: NamedTuple, stop: int) -> ArrayState:
+        """Take the world's step.  The caller goes on to step ``stop``, unless a record ends the run."""
+        w = self.world
+        s = w.step(self.plan.method, s, h)
+        if w.xp is not np:  # a NumPy scalar in the step turns float32 into float64
+            s = self.plan.method.state(*map(w.xp.asarray, s))
+        return s
 
     def advance(self, stop: int, tick: Tick = None) -> None:
         """Record and take the steps before ``stop``.  Step T is only recorded."""
@@ -528,19 +582,15 @@ class Run:
         queues = sum(kind.is_queue for kind in self.plan.method.kinds.values())
         if self.slides and 0 < queues == len(self.plan.passing):
             self.world.windows = Windows(queues, xp)
-        first = state_of(self.plan, self.out.final, xp)
-        total = state_of(self.plan, self.total, xp)._asdict()
-        last = self._steps(first, total, stop, end, tick)
+        first = self._resume()
+        last = self._steps(first, stop, end, tick)
         self.world.windows = None
-        if xp is not np:  # NumPy's fields are views of self.total
-            self.total = _flat(total.values())
         self.t = stop
-        final = self.out.final if last is first else _flat(last)
-        self.out = self.out._replace(final=final, diverged=not np.isfinite(final).all())
+        self._suspend(first, last)
         if self.out.diverged:
             self.out.means[:] = math.nan
 
-    def _steps(self, s: ArrayState, total: dict[str, ndarray], stop: int, end: int, tick: Tick) -> ArrayState:
+    def _steps(self, s: ArrayState, stop: int, end: int, tick: Tick) -> ArrayState:
         """The state at ``stop`` or ``end``, or the first recorded one that is not finite."""
         plan, w, out = self.plan, self.world, self.out
         always_measures = not plan.track.isdisjoint({"mean", "best"})
@@ -568,18 +618,15 @@ class Run:
             if recorded or "mean" in plan.track:
                 out.means[:] += values
             if recorded or "average" in plan.track:
-                for name in plan.measured:
-                    total[name] += getattr(s, name)
-            s = w.step(plan.method, s, h)
-            if w.xp is not np:  # a NumPy scalar in the step turns float32 into float64
-                s = plan.method.state(*map(w.xp.asarray, s))
+                self._add_to_average(s)
+            s = self.step(s, h, stop)
         out.bits[record:] = bits
         return s
 
     def _recorded(self, record: int, s: ArrayState, values: list[float]) -> bool:
         """Make a record; False if the state is not finite."""
         xp, out = self.world.xp, self.out
-        if not all(xp.all(xp.isfinite(field)) for field in s):
+        if not is_finite(s, xp):
             return False
         out.values[record] = values
         out.sums[record] = out.means
@@ -595,16 +642,24 @@ class Run:
         self.advance(plan.steps + 1, tick)
         if self.out.diverged:
             return self.out
-        for name in plan.measured:
-            plan.split(self.total)[name] /= plan.counted("average")
-        average = state_of(plan, self.total, self.world.xp)
-        self.out.at_average[:] = measure(plan, average, self.world, plan.hyper(plan.steps))
+        self.out.at_average[:] = measure(plan, self._average(), self.world, plan.hyper(plan.steps))
         self.out.means[:] /= plan.counted("mean")
         return self.out
 
 
+def distinct_rows(v: ndarray) -> ndarray:
+    """The array itself, or its first row as an array (1, d) if it is a view that repeats this row."""
+    return v[:1] if v.ndim == 2 and getattr(v, "strides", (1,))[0] == 0 else v
+
+
+def is_finite(s: ArrayState, xp: ModuleType) -> bool:
+    """Whether all numbers of a state are finite."""
+    return all(xp.all(xp.isfinite(distinct_rows(field))) for field in s)
+
+
 def _differences(models: ndarray, xp: ModuleType) -> ndarray | float:
     """The sum of the squared distances from the first worker's model.  A large run has no room for them all at once."""
+    models = distinct_rows(models)
     n, d = models.shape
     rows = max(1, _ENTRIES_AT_ONCE // d)
     blocks = (models[i : min(i + rows, n), :] - models[0, :] for i in range(0, n, rows))

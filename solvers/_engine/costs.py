@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import math
 import operator
+from dataclasses import replace
 from typing import NamedTuple, Protocol, cast
 
 import numpy as np
@@ -19,6 +20,7 @@ from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.oracle import Oracle
 
+DEAR_SECONDS = 3.0
 PROX_GRADIENTS = 25  # that solve one proximal step
 LOOPS_OF_A_MODEL = 3  # a gradient of any other model takes as many calls as so many of a linear one
 TOKEN_WEIGHTS = 700  # a sample without features, such as a token, reads only a part of a large model
@@ -112,6 +114,12 @@ def seconds_of(plan: Plan, seeds: int, layout: Layout | None = None, *, compiled
     return plan.steps * step.seconds(prices) + records * record.seconds(prices)
 
 
+def is_dear(plan: Plan) -> bool:
+    """Whether the steps of one seed would take long if all workers computed."""
+    of_all = replace(plan, drawn=None, idle_round=0)
+    return plan.steps * step_work(of_all, 1).seconds(ON_ARRAYS) > DEAR_SECONDS
+
+
 def saved_by_compiling(plan: Plan, seeds: int, layout: Layout | None) -> float:
     """By how much compiled code is faster, once it is loaded.  It is negative where NumPy is faster."""
     return seconds_of(plan, seeds, layout) - seconds_of(plan, seeds, compiled=True)
@@ -144,6 +152,9 @@ def step_work(plan: Plan, seeds: int, layout: Layout | None = None, *, compiled:
     entries = seeds * (plan.n * plan.d + plan.size - sum(math.prod(plan.shapes[name]) for name in plan.passing))
     if layout and layout.stretch:
         entries = seeds * plan.size // layout.stretch
+    if plan.drawn and not compiled:
+        busy = plan.busy_share
+        entries, workers = int(busy * entries), math.ceil(busy * workers)
     large = entries if plan.n * plan.d > JOINED_ENTRIES else 0
     work = _gradient_work(plan, seeds, layout, compiled=compiled)._replace(steps=calls, entries=entries, large=large)
     if plan.compressor is None:
@@ -176,18 +187,11 @@ def _gradient_work(plan: Plan, seeds: int, layout: Layout | None, *, compiled: b
     elif batch or _all_samples(problem) or is_own(problem) or hasattr(problem, "declared"):
         samples = workers * batch or seeds * _all_samples(problem)
         work = work._replace(loops=LOOPS_OF_A_MODEL * workers, samples=samples, dense=samples * _width(problem))
-    if plan.idle_round:
-        busy = _busy_share(plan)
+    if plan.idle_round or (plan.drawn and not compiled):
+        busy = plan.busy_share
         work = work._replace(**{name: busy * getattr(work, name) for name in _OF_BUSY_WORKERS})
     times = PROX_GRADIENTS if "prox" in plan.words else 2 if "grad_pair" in plan.words else 1
     return Work._make(times * count for count in work)
-
-
-def _busy_share(plan: Plan) -> float:
-    """The share of gradients that are computed.  All workers take the steps of a round up to its last record."""
-    rounds, places = np.divmod(plan.records, plan.idle_round)
-    of_all = places[np.diff(rounds, append=math.inf) > 0].sum() / plan.steps
-    return float(of_all + (1 - of_all) * (plan.sampled or plan.n) / plan.n)
 
 
 def _with_linear_samples(

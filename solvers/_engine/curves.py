@@ -11,13 +11,14 @@ growth from a power of t.
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 
 import numpy as np
 
 from verify_rates.solvers._engine.arrays import Run
 from verify_rates.solvers._engine.history import accurate_from
 from verify_rates.solvers._engine.plan import Plan, Trial
+from verify_rates.solvers._engine.sampled.last_states import of_each_seed
 from verify_rates.solvers._losses import as_error
 
 STAYS = 1.5  # a run stops at this multiple of the step from which it is accurate
@@ -116,10 +117,10 @@ def _may_drift(plan: Plan, differences: np.ndarray) -> bool:
 
 
 @np.errstate(all="ignore")
-def drift_apart(plan: Plan, differences: np.ndarray, final: np.ndarray) -> np.ndarray:
+def drift_apart(plan: Plan, differences: np.ndarray, final: Mapping[str, np.ndarray]) -> np.ndarray:
     """For each trial, whether its workers' differences (trials, records) grow exponentially, beyond rounding."""
     if not plan.models or differences.shape[1] < FEWEST_RECORDS:
         return np.zeros(len(differences), bool)
     latest = np.array_split(differences, 4, axis=1)[-1].max(axis=1)
-    sizes = np.square(plan.split(final)[plan.models[0]][:, 0]).sum(axis=1)
+    sizes = np.square([rows[0] for rows in of_each_seed(final, plan.models[0])], dtype=float).sum(axis=1)
     return (_grow_steadily(plan, differences) & (latest > ROUNDING * sizes)) | np.isinf(latest)

@@ -128,7 +128,7 @@ class History(Plain, Packed):
     at_average: dict[str, np.ndarray]
     bits: np.ndarray
     rounds: np.ndarray
-    final: dict[str, np.ndarray]
+    final: Mapping[str, np.ndarray]
     states: dict[str, np.ndarray] | None = None
     diverged: np.ndarray = field(default_factory=lambda: np.zeros(0, bool))
     settings: dict[str, Any] = field(default_factory=dict)
@@ -226,7 +226,7 @@ class History(Plain, Packed):
 
     def to_dict(self) -> dict[str, object]:
         """The fields and ``growing`` as plain data."""
-        data = Plain.to_dict(replace(self, setup=None))
+        data = Plain.to_dict(replace(self, setup=None, final=dict(self.final)))
         del data["setup"], data["apart"]
         return data | {"growing": self.growing.tolist()}
 

@@ -64,6 +64,14 @@ class Trial(NamedTuple):
 _BY_RECORD = ("values", "bits", "states", "sums", "differences")
 
 
+class DrawnRounds(NamedTuple):
+    """What ``sampled/runs.py`` has read of a job's usual round."""
+
+    share: float  # of the workers that are drawn
+    steps: int  # 0 if a coin ends the round
+    own_fields: int  # in which the workers' rows differ between two rounds
+
+
 @dataclass(frozen=True)
 class Plan:
     """One method on one problem for T steps; an engine turns it and a seed into a :class:`Trial`."""
@@ -87,7 +95,9 @@ class Plan:
     running: frozenset[str] = frozenset()  # the measures whose curves are running means
     ages: Ages | None = None  # for a step that calls stale
     words: tuple[str, ...] = ()  # the operations of its first and last steps
-    idle_round: int = 0  # the steps of a round whose undrawn workers need no gradients; see ``idle_workers.py``
+    idle_round: int = 0  # the steps of a round whose undrawn workers need no gradients; see ``sampled/idle_workers.py``
+    drawn: DrawnRounds | None = None  # of a large job whose rounds need only the drawn workers' rows
+    why_all_compute: str = ""  # in a large job in which only some workers take part
     measured_share: float = 1.0  # of the samples; below 1 the errors are estimates, see ``rough_errors``
     has_quick_gaps: bool = False  # they may be computed in float32; see ``quick_errors``
 
@@ -231,8 +241,8 @@ class Plan:
                 field[...] = self.x0
         return flat
 
-    def empty_trial(self) -> Trial:
-        """A trial in which nothing was recorded yet."""
+    def empty_trial(self, final: np.ndarray | None = None) -> Trial:
+        """A trial in which nothing was recorded yet.  By default its state is the start."""
         records = len(self.records)
         measures = len(self.measures)
         return Trial(
@@ -241,7 +251,7 @@ class Plan:
             best=np.full(measures, math.inf),
             at_average=np.full(measures, math.nan),
             bits=np.zeros(records),
-            final=self.start(),
+            final=self.start() if final is None else final,
             states=np.full((records if self.keep_states else 0, self.size), math.nan),
             diverged=False,
             sums=np.full((records, measures), math.nan),
@@ -251,6 +261,16 @@ class Plan:
     def end_of_round(self, t: int) -> int:
         """The step that takes the next sample, in a job with idle workers."""
         return t - t % self.idle_round + self.idle_round - 1
+
+    @property
+    def busy_share(self) -> float:
+        """The share of gradients that are computed.  All workers take the steps of a round up to its last record."""
+        length = self.drawn.steps if self.drawn else self.idle_round
+        if not length:
+            return self.drawn.share if self.drawn else 1.0
+        rounds, places = np.divmod(self.records, length)
+        of_all = places[np.diff(rounds, append=math.inf) > 0].sum() / self.steps
+        return float(of_all + (1 - of_all) * (self.drawn.share if self.drawn else (self.sampled or self.n) / self.n))
 
     def counted(self, track: str) -> int:
         """How many steps enter the "mean" or the "average"."""

@@ -17,6 +17,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers._engine.curves import curves, drift_apart
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Plan, Trial
+from verify_rates.solvers._engine.sampled.last_states import LastStates
 from verify_rates.solvers._weighted_samples import ROUND_START
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -38,6 +39,12 @@ def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> 
     def by_field(flat: np.ndarray) -> dict[str, np.ndarray]:
         return {name: field for name, field in plan.split(flat).items() if name != ROUND_START}
 
+    final: Mapping[str, np.ndarray]
+    if stacked["final"].dtype == object:  # of compact runs
+        stored = {name: list(stacked["final"][:, k]) for k, name in enumerate(plan.shapes) if name != ROUND_START}
+        final = LastStates(stored, plan.shapes)
+    else:
+        final = by_field(stacked["final"])
     return History(
         steps=plan.records,
         values={name: curves(plan, stacked["values"], stacked["sums"], j) for j, name in enumerate(plan.measures)},
@@ -46,11 +53,11 @@ def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> 
         at_average=by_measure(stacked["at_average"]),
         bits=stacked["bits"],
         rounds=_rounds(plan),
-        final=by_field(stacked["final"]),
+        final=final,
         states=by_field(stacked["states"]) if plan.keep_states else None,
         diverged=stacked["diverged"],
         settings={**_settings(plan), **notes},
-        apart=drift_apart(plan, stacked["differences"], stacked["final"]),
+        apart=drift_apart(plan, stacked["differences"], final),
     )
 
 

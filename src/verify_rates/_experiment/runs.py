@@ -13,6 +13,7 @@ from verify_rates._pricing.workload import default_size
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._engine.sampled.runs import only_the_start
 from verify_rates.solvers._hyper.open_values import tied_value, values_without_default
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._word_traits import draws
@@ -55,7 +56,8 @@ def first_step(experiment: Experiment) -> History:
         hyper = {experiment._open_rate: TRIAL_RATE} | hyper
     if experiment.steps:  # a value may be a formula in the number of steps
         hyper = in_numbers(experiment, hyper)
-    trial = run(replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None))
+    with only_the_start():
+        trial = run(replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None))
     if schedules := _schedules(experiment, hyper):  # within one step they are constants
         return replace(trial, setup=replace(setup_of(trial), hyper={**setup_of(trial).hyper, **schedules}))
     return trial

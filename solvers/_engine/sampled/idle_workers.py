@@ -18,6 +18,7 @@ from verify_rates.solvers._engine.plan import Plan
 from verify_rates.solvers._tracing.graph import NUMBER, Path
 from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers._word_traits import traits_on
+from verify_rates.solvers.oracle import Oracle
 
 # A worker's row of the result depends on its own rows alone.
 _ROW_BY_ROW = frozenset({"add", "sub", "mul", "truediv", "neg", "sqrt", "times", "divide", "grad", "full_grad"})
@@ -27,7 +28,7 @@ _PARTIAL = frozenset({"truediv", "divide", "sqrt"})  # not defined for every val
 def idle_round(plan: Plan) -> int:
     """Return the steps of a round if the workers outside its sample may be idle, and otherwise 0."""
     has_options = plan.compressor or plan.ages or plan.track
-    if (plan.sampled or plan.n) == plan.n or has_options or not _can_leave_out(plan):
+    if (plan.sampled or plan.n) == plan.n or has_options or not can_leave_out(plan.problem):
         return 0
     try:
         paths = _paths_of_a_round(plan)
@@ -36,9 +37,8 @@ def idle_round(plan: Plan) -> int:
     return len(paths) if paths and _draws_once(paths) and _discards(paths, tuple(plan.method.kinds)) else 0
 
 
-def _can_leave_out(plan: Plan) -> bool:
+def can_leave_out(problem: Oracle) -> bool:
     """A user's subclass, or a replaced ``grads``, must be called for all workers."""
-    problem = plan.problem
     is_ours = type(problem).__module__.startswith("verify_rates.") and "grads" not in vars(problem)
     return is_ours and hasattr(type(problem), "_grads_of_some") and cast(LeavesWorkersOut, problem)._leaves_workers_out
 

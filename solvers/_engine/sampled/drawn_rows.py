@@ -1,0 +1,252 @@
+"""The steps of a round on the rows of the drawn workers alone.
+
+Between two rounds, a per-worker field is an array (n, d) as usual.  If all its rows are equal, as FedAvg's models are,
+it is a view that repeats one row.  Within a round it is a ``Split``: the m rows of the drawn workers, and what
+``reading.py`` has found to be needed of the others.  That is mostly nothing, one row for all, or a field as it is.
+
+The operations are those of the array world, in the same order, so the states keep their bits.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from types import ModuleType
+from typing import cast
+
+import numpy as np
+from numpy import ndarray
+
+from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld, LeavesWorkersOut, distinct_rows, to_host
+from verify_rates.solvers._engine.plan import Generators, Plan
+from verify_rates.solvers._engine.sampled.reading import GRADIENTS, Round, Step, is_zero, pools
+from verify_rates.solvers._tracing.graph import DECISIONS, FUNCTIONS, NUMBER, Node
+from verify_rates.solvers._worker_weights import has_weights, weights_of
+from verify_rates.solvers.words import Kind
+
+_ARITHMETIC = {"add": "add", "sub": "subtract", "mul": "multiply", "truediv": "divide"}  # and the library's names
+_MAKE_NEW_ROWS = frozenset({*_ARITHMETIC, "grad", "full_grad"})
+
+
+@dataclass(frozen=True, eq=False)
+class Split:
+    """A per-worker value.  An array with a single row stands for all rows.
+
+    Attributes
+    ----------
+    drawn : (m, d), the rows of the drawn workers.
+    others : (n, d), in which those rows mean nothing; None if it is not needed.
+    """
+
+    drawn: ndarray
+    others: ndarray | None
+
+
+def _mapped(function: Callable[[Split], object], value: object) -> object:
+    """Replace the per-worker values among the arguments of an operation."""
+    if isinstance(value, Split):
+        return function(value)
+    return tuple(_mapped(function, item) for item in value) if isinstance(value, tuple) else value
+
+
+def _has_rows(value: object) -> bool:
+    return isinstance(value, Split) or (isinstance(value, tuple) and any(map(_has_rows, value)))
+
+
+def _is_zero_row(rows: object) -> bool:
+    return getattr(rows, "ndim", 0) == 2 and len(cast(ndarray, rows)) == 1 and not cast(ndarray, rows).any()
+
+
+class RoundOnDrawnRows:
+    """One round under way.  It may overwrite the per-worker fields of the state from which it starts."""
+
+    def __init__(self, plan: Plan, w: ArrayWorld, sampled_round: Round, s: ArrayState) -> None:
+        self.plan = plan
+        self.w = w
+        self.xp: ModuleType = w.xp
+        self.drawn = sampled_round.drawn
+        self.steps = list(reversed(sampled_round.steps))
+        self.fields: dict[str, object] = {
+            name: self._split(field) if plan.method.kinds[name] is Kind.PER_WORKER else field
+            for name, field in s._asdict().items()
+        }
+
+    @property
+    def is_over(self) -> bool:
+        return not self.steps
+
+    # --- between whole arrays and splits ---
+
+    def _split(self, whole: ndarray) -> Split:
+        rows = distinct_rows(whole)
+        return Split(rows if len(rows) == 1 else rows[self.drawn], rows)
+
+    def _repeated(self, rows: ndarray, count: int) -> ndarray:
+        return rows if len(rows) == count else self.xp.broadcast_to(rows, (count, self.plan.d))
+
+    def _whole(self, v: Split, *, overwrites: bool = False) -> ndarray:
+        """The rows of all workers."""
+        xp, others = self.xp, v.others
+        assert others is not None
+        if len(others) > 1:
+            whole = others if overwrites else xp.array(others, order="C")
+        elif ((v.drawn == others) | (xp.isnan(v.drawn) & xp.isnan(others))).all():
+            return self._repeated(others, self.plan.n)
+        else:
+            whole = xp.zeros((self.plan.n, self.plan.d), others.dtype)  # it takes memory only where it is written
+            if others.any():
+                whole[...] = others
+        whole[self.drawn] = v.drawn
+        return whole
+
+    def state(self) -> ArrayState:
+        """The state after the round.  A field that only the drawn workers have changed stays where it is."""
+        arrays = [v.others for v in self.fields.values() if isinstance(v, Split)]
+
+        def whole(v: Split) -> ndarray:
+            rows = cast(ndarray, v.others)
+            is_writable = distinct_rows(rows) is rows and getattr(rows.flags, "writeable", True)
+            return self._whole(v, overwrites=is_writable and sum(rows is other for other in arrays) == 1)
+
+        return self.plan.method.state(*(_mapped(whole, v) for v in self.fields.values()))
+
+    # --- a step ---
+
+    def take_step(self) -> None:
+        step = self.steps.pop()
+        graph, numbers = step.path
+        last_reader = {a: k for k, node in enumerate(graph.nodes) for a in node.args}
+        last_reader |= dict.fromkeys(graph.results, len(graph.nodes))
+        # These rows are new, and no operation passes them on as they are.  So their last reader may overwrite them.
+        own = {k for k, node in enumerate(graph.nodes) if node.op in _MAKE_NEW_ROWS}
+        own -= {a for node in graph.nodes if node.op not in _MAKE_NEW_ROWS for a in node.args}
+        values: list[object] = []
+        for k, node in enumerate(graph.nodes):
+            if node.type is NUMBER:
+                values.append(numbers[k])
+            elif node.op == "field":
+                values.append(self.fields.pop(node.value))
+            elif node.op == "const" or node.op in DECISIONS:
+                values.append(node.value)
+            else:
+                spent = [a for a in node.args if last_reader[a] == k]
+                free = [values[a] for a in spent if a in own]
+                values.append(self._compute(step, k, tuple(values[a] for a in node.args), free))
+                for a in spent:
+                    values[a] = None
+        results = (self._in_format(values[k]) for k in graph.results)
+        self.fields = dict(zip(self.plan.method.kinds, results, strict=False))
+
+    def _in_format(self, v: object) -> object:
+        """A NumPy scalar in the step turns float32 into float64."""
+        if not isinstance(v, Split):
+            return self.xp.asarray(v)
+        return Split(self.xp.asarray(v.drawn), None if v.others is None else self.xp.asarray(v.others))
+
+    def _compute(self, step: Step, k: int, args: tuple[object, ...], free: Sequence[object]) -> object:
+        """The value of a node.  The ``free`` arguments are read for the last time."""
+        node = step.path.graph.nodes[k]
+        if node.op in ("tuple", "item"):
+            return FUNCTIONS[node.op](*args)
+        if node.op in GRADIENTS:
+            return self._gradients(node.op, args)
+        if node.op == "spread":
+            row = cast(ndarray, args[0])[None, :]
+            return Split(row, row)
+        if not (_has_rows(args) or node.type is Kind.PER_WORKER):
+            return self._call(node.op, args)
+        if pools(step.path.graph, node):
+            return self._pooled(node, args)
+        if k in step.drawing:
+            return self._sampled(node.op, args)
+        others = self._of_others(step, node, args) if k in step.needed else None
+        return Split(self._of_drawn(node.op, args, free), others)
+
+    def _call(self, op: str, args: object) -> ndarray:
+        function = FUNCTIONS.get(op) or getattr(self.w, op)
+        return cast(ndarray, function(*cast(tuple[object, ...], args)))
+
+    def _gens(self, of_all: Generators) -> Generators:
+        return [of_all[i] for i in self.drawn]
+
+    def _zero_row(self, like: ndarray) -> ndarray:
+        return self.xp.zeros((1, self.plan.d), like.dtype)
+
+    def _gradients(self, word: str, points: Sequence[object]) -> object:
+        def at(x: object, gens: Generators | None) -> Split:
+            rows = x.drawn if isinstance(x, Split) else cast(ndarray, x)[None, :]
+            if not len(self.drawn):
+                return Split(self.xp.zeros((0, self.plan.d), rows.dtype), None)
+            point = to_host(rows[0] if len(rows) == 1 else rows)
+            problem = cast(LeavesWorkersOut, self.plan.problem)
+            return Split(self.xp.asarray(problem._grads_of_some(self.drawn, point, gens and self._gens(gens))), None)
+
+        if word == "grad_pair":
+            assert self.w.twins is not None
+            return tuple(map(at, points, self.w.twins))
+        return at(points[0], self.w.gens if word == "grad" else None)
+
+    def _pooled(self, node: Node, args: tuple[object, ...]) -> object:
+        v = args[0]
+        if node.op in ("mean", "consensus", "total") and isinstance(v, Split) and _is_zero_row(v.others):
+            rows, problem = self._repeated(v.drawn, len(self.drawn)), self.plan.problem
+            if node.op == "total":
+                return self.xp.sum(rows, axis=0)
+            if has_weights(problem):
+                rows = self.xp.asarray(weights_of(problem)[self.drawn, None]) * rows
+            return self.xp.sum(rows, axis=0) / problem.n
+        result = self._call(node.op, _mapped(self._whole, args))
+        return self._split(result) if node.type is Kind.PER_WORKER else result
+
+    def _sampled(self, word: str, args: tuple[object, ...]) -> Split:
+        """The result of ``sample``, or of the ``each`` whose coins are the sample."""
+        w, v = self.w, cast(Split, args[0 if word == "sample" else 1])
+        has_arrivals = word == "sample" and w.reads is not None and w.reads.has_arrivals
+        if w.sampled is None and not has_arrivals and w.taking_part is None:
+            for gen in self._gens(w.gens):
+                gen.random()  # the coin that was read ahead
+            w.taking_part = self.drawn
+        if word == "each":
+            return Split(1 * v.drawn, cast(Split, args[2]).others)
+        weights = self.xp.asarray(np.array(w.reads.weights)[self.drawn, None]) if w.reads and w.reads.weights else 1
+        return Split(weights * v.drawn, self._zero_row(v.drawn))
+
+    def _of_drawn(self, op: str, args: tuple[object, ...], free: Sequence[object]) -> ndarray:
+        w, m = self.w, len(self.drawn)
+        if op in _ARITHMETIC:
+            operands = cast(tuple[ndarray, ...], _mapped(lambda v: v.drawn, args))
+            # A new array would push the others out of the processor's cache.
+            dtype = self.xp.result_type(*operands)
+            spent = (v.drawn for v in free if isinstance(v, Split) and len(v.drawn) == m and v.drawn.dtype == dtype)
+            out = next(spent, None) if m else None
+            return cast(ndarray, getattr(self.xp, _ARITHMETIC[op])(*operands, out=out))
+        rows = cast(tuple[ndarray, ...], _mapped(lambda v: self._repeated(v.drawn, m), args))
+        if op == "compress":
+            assert w.compressor is not None
+            w.sent += cast(float, w.compressor.bits(self.plan.d))
+        if not m:
+            return next(one for one in rows if getattr(one, "ndim", 0) == 2)
+        if op == "compress":
+            return cast(Callable[..., ndarray], w.compressor)(rows[0], self._gens(w.gens), self.xp)
+        if op == "each":
+            heads = np.array([[gen.random() < rows[0]] for gen in self._gens(w.gens)])
+            return self.xp.where(self.xp.asarray(heads), rows[1], rows[2])
+        return self._call(op, rows)
+
+    def _of_others(self, step: Step, node: Node, args: tuple[object, ...]) -> ndarray:
+        if is_zero(step.path, node):
+            return self._zero_row(next(v.drawn for v in args if isinstance(v, Split)))
+        operands = cast(tuple[ndarray, ...], _mapped(lambda v: v.others, args))
+        if node.op in ("add", "sub") and all(isinstance(v, Split) for v in args):
+            if _is_zero_row(operands[1]):
+                return operands[0]
+            if node.op == "add" and _is_zero_row(operands[0]):
+                return operands[1]
+        if node.op in FUNCTIONS:
+            return self._call(node.op, operands)
+        if node.op == "compress":
+            assert self.w.compressor is not None
+            return self.w.compressor(operands[0], self.w.gens, self.xp)
+        heights: list[int] = []
+        _mapped(lambda v: heights.append(len(cast(ndarray, v.others))), args)
+        return self._call(node.op, _mapped(lambda v: self._repeated(cast(ndarray, v.others), max(heights)), args))

@@ -1,0 +1,289 @@
+"""A round on the rows of the drawn workers gives the numbers of a round on the rows of all."""
+
+import logging
+import pickle
+import random
+import tracemalloc
+from functools import cache
+from typing import NamedTuple
+
+import numpy as np
+import pytest
+
+import verify_rates as vr
+from verify_rates._support import limits
+from verify_rates.solvers._engine import costs, preparation
+from verify_rates.solvers._engine.run import make_plan, simulate
+from verify_rates.solvers._engine.sampled import drawn_rows
+from verify_rates.solvers._engine.sampled import runs as sampled_runs
+from verify_rates.solvers._engine.sampled.skipped_draws import Uncounted, draws_of
+from verify_rates.solvers.compressors import get_compressor
+
+N, DRAWN, H = 6, 2, 3
+SHARE = DRAWN / N
+
+
+@cache
+def network(**options):
+    return vr.get_problem("network", **{"n": N, "samples": 10 * N, "hidden": 1, "batch": 3} | options)
+
+
+@pytest.fixture
+def fast_rounds(monkeypatch):
+    """Small jobs take the path of large ones.  The list gets an item for each round on the drawn rows."""
+    rounds, state = [], drawn_rows.RoundOnDrawnRows.state
+    monkeypatch.setattr(sampled_runs, "FEWEST_ENTRIES", 0)
+    monkeypatch.setattr(sampled_runs, "MOST_FLAT_ENTRIES", 0)
+    monkeypatch.setattr(drawn_rows.RoundOnDrawnRows, "state", lambda self: rounds.append(1) or state(self))
+    return rounds
+
+
+def assert_as_with_all_rows(method, problem, hyper, **options):
+    usual = {"steps": 4 * H, "every": 2 * H, "sampled": DRAWN, "measures": "loss", "engine": "numpy", "seeds": [1]}
+    fast = simulate(method, problem, hyper, **usual | options)
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(preparation, "with_drawn_rounds", lambda plan: plan)
+        patch.setattr(preparation, "idle_round", lambda plan: 0)
+        plain = simulate(method, problem, hyper, **usual | options)
+    assert not plain.diverged.any()
+    np.testing.assert_array_equal(fast.bits, plain.bits)
+    for part in ("final", "values", "means", "at_average"):
+        for name, values in getattr(plain, part).items():
+            np.testing.assert_array_equal(getattr(fast, part)[name], values, err_msg=f"{part} of {name}")
+
+
+# --- random steps ---
+
+
+class State(NamedTuple):
+    x: vr.PerWorker
+    y: vr.Shared
+    a: vr.PerWorker
+    b: vr.PerWorker
+
+
+class Hyper(NamedTuple):
+    gamma: float = 0.1
+    p: float = SHARE
+
+
+def random_vector(rng, depth):
+    """Return a function of the world and of the named values, which gives a per-worker vector."""
+    if depth == 0:
+        name = rng.choice(["x", "y", "y", "a", "a", "b", "progress"])
+        return lambda w, v: v[name]
+    u, z = random_vector(rng, depth - 1), random_vector(rng, rng.randrange(depth))
+    return rng.choice(
+        [
+            lambda w, v: u(w, v) + z(w, v),
+            lambda w, v: u(w, v) - 0.5 * z(w, v),
+            lambda w, v: 0.1 - u(w, v),
+            lambda w, v: 0 * u(w, v),
+            lambda w, v: vr.times(w, u(w, v), vr.sign(w, z(w, v))),
+            lambda w, v: vr.clip(w, -u(w, v), 0.1),
+            lambda w, v: vr.compress(w, u(w, v)),
+            lambda w, v: vr.grad(w, u(w, v)),
+            lambda w, v: vr.full_grad(w, u(w, v)),
+            lambda w, v: vr.grad_pair(w, u(w, v), z(w, v))[1],
+            lambda w, v: vr.spread(w, vr.mean(w, u(w, v))),
+            lambda w, v: vr.gossip(w, u(w, v)),
+            lambda w, v: vr.each(w, v["p"], u(w, v), z(w, v)),
+            lambda w, v: vr.sample(w, u(w, v), v["p"]),
+            lambda w, v: z(w, v) + vr.sample(w, u(w, v), v["p"]),
+        ]
+    )
+
+
+def random_method(seed):
+    """Local steps with a correction, and a round's end that may read anything of any worker."""
+    rng = random.Random(seed)
+    correction, sent, own, other = (random_vector(rng, rng.randrange(3)) for _ in range(4))
+    pooled = rng.choice([vr.mean, vr.total, vr.mean_sent])
+    has_coin, keeps_training, reads_memory, server_compresses = (rng.random() < 0.2 for _ in range(4))
+    swaps, resets = rng.random() < 0.3, rng.random() < 0.3
+
+    def random_step(s, w, h, t):
+        x, y = s.x - h.gamma * (vr.grad(w, s.x) - s.a), s.y
+        if not (vr.chance(w, 0.5) if has_coin else (t + 1) % H == 0):
+            return State(x, y, s.a, 0.5 * s.b + x if resets else s.b)
+        v = {"x": x, "y": vr.spread(w, y), "a": s.a, "b": s.b, "progress": x - vr.spread(w, y), "p": h.p}
+        update = pooled(w, vr.sample(w, v["progress"] + 0.1 * sent(w, v), h.p))
+        a = s.a + 0.1 * vr.sample(w, correction(w, v) - own(w, v), h.p)
+        b = 0 * s.b if resets else 0.5 * other(w, v)
+        y = y + (vr.compress(w, update) if server_compresses else update)
+        y = y - 0.1 * vr.mean(w, a) if reads_memory else y
+        return State(x if keeps_training else vr.spread(w, y), y, *((b, a) if swaps and not resets else (a, b)))
+
+    return vr.method(state=State, hyper=Hyper, start=("x", "y"))(random_step)
+
+
+@vr.compressor(delta=lambda d: 1 / d, bits=lambda d: 64.0)
+def one_by_choice(v, gen):
+    return v * (np.arange(v.size) == gen.choice(v.size))
+
+
+def check_random_step(seed):
+    rng = random.Random(-seed)
+    options = {
+        "compressor": rng.choice(["topk:9", "randk:9", "qsgd(levels=4)", one_by_choice()]),
+        "topology": "ring",
+        "sampled": rng.choice([DRAWN, DRAWN, None]),
+        "every": rng.choice([H, 2 * H, 2 * H, 5]),
+    }
+    problem = network(**rng.choice([{}, {}, {"batch": None}]))
+    assert_as_with_all_rows(random_method(seed), problem, {}, **options)
+
+
+@pytest.mark.exhaustive(in_ci=["0"])
+@pytest.mark.parametrize("batch", range(20))
+def test_random_steps_keep_their_bits(fast_rounds, batch):
+    are_fast = []
+    for seed in range(40 * batch, 40 * batch + 40):
+        fast_rounds.clear()
+        check_random_step(seed)
+        are_fast.append(bool(fast_rounds))
+    assert 10 < sum(are_fast) < 40
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("fault", "planted"),
+    [
+        ("verify_rates.solvers._engine.sampled.reading.skip", lambda *args: None),
+        ("verify_rates.solvers._engine.sampled.drawn_rows._is_zero_row", lambda rows: True),
+    ],
+)
+def test_random_steps_find_a_planted_fault(fast_rounds, monkeypatch, fault, planted):
+    monkeypatch.setattr(fault, planted)
+    with pytest.raises(AssertionError, match="Arrays are not equal"):
+        for seed in range(40):
+            check_random_step(seed)
+
+
+# --- the catalogue ---
+
+ROUNDS = {"gamma": 0.1, "H": H}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("method", "hyper", "problem", "options"),
+    [
+        ("fedavg", ROUNDS | {"p": SHARE}, {}, {}),
+        ("fedavg", ROUNDS | {"p": SHARE}, {}, {"sampled": None}),
+        ("fedavg", ROUNDS | {"p": SHARE}, {}, {"dtype": "float32"}),
+        ("fedavg", ROUNDS | {"p": 1 / N}, {}, {"sampled": 1}),
+        ("fedavg", ROUNDS | {"p": SHARE}, {}, {"steps": 60, "until": 100.0}),
+        ("fedavg", ROUNDS | {"p": SHARE}, {}, {"keep_states": True}),
+        ("scaffold_sampled", ROUNDS | {"p": SHARE, "warm": 1}, {}, {}),
+        ("fedyogi", ROUNDS | {"corrected": 1}, {}, {}),
+        ("fedbuff", ROUNDS | {"tau": 2}, {}, {}),
+        ("fedbuff", ROUNDS | {"tau": 1}, {}, {"delays": [[0, -1, -1, 0, -1, -1], [-1, 1, -1, -1, -1, 0]] * 2}),
+        ("tamuna", {"gamma": 0.1, "p": SHARE, "q": 0.5}, {}, {}),
+        ("ef21_pp", {"gamma": 0.1, "p": SHARE}, {}, {"compressor": "randk:9"}),
+        ("local_sgd", ROUNDS | {"gamma": lambda t: 1 / (t + 5)}, {"weights": "3|1|1|1|2|1"}, {}),
+    ],
+)
+def test_the_catalogue_keeps_its_bits(fast_rounds, method, hyper, problem, options):
+    assert_as_with_all_rows(method, network(**problem), hyper, **options)
+    assert len(fast_rounds) >= 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["logistic(batch=3)", "logistic", "softmax(data=digits10, batch=3)"])
+def test_linear_models_keep_their_bits(fast_rounds, name):
+    problem = vr.get_problem(name, n=N, samples=10 * N)
+    assert_as_with_all_rows("scaffold_sampled", problem, ROUNDS | {"p": SHARE}, seeds=2)
+    assert len(fast_rounds) == 8
+
+
+@pytest.mark.slow
+def test_a_module_that_changes_its_weights_in_a_pass_keeps_its_bits(fast_rounds):
+    torch = pytest.importorskip("torch")
+
+    class Limited(torch.nn.Linear):
+        def forward(self, inputs):
+            self.weight.data = torch.renorm(self.weight.data, 2, 0, 100.0)
+            return super().forward(inputs)
+
+    torch.manual_seed(0)
+    module = torch.nn.Sequential(Limited(5, 4), torch.nn.BatchNorm1d(4), torch.nn.Dropout(0.2), torch.nn.Linear(4, 3))
+    clients = [(torch.randn(9, 5), torch.randint(3, (9,))) for _ in range(N)]
+    problem = vr.torch_problem(module, torch.nn.CrossEntropyLoss(), clients, batch=4)
+    assert_as_with_all_rows("scaffold_sampled", problem, ROUNDS | {"p": SHARE})
+    assert len(fast_rounds) == 4
+
+
+@pytest.mark.parametrize(
+    ("compressor", "draws"),
+    [
+        ("topk:3", 0),
+        ("randk:3", 3),
+        ("natural", 100),
+        (one_by_choice(), Uncounted.BY_CHANCE),
+        ("rounded", Uncounted.BY_VECTOR),
+    ],
+)
+def test_the_random_numbers_of_a_message_are_counted(compressor, draws):
+    assert draws_of(get_compressor(compressor), 100) == draws
+
+
+# --- time and memory ---
+
+
+def many_clients():
+    return network(n=200, samples=400, hidden=20)
+
+
+def test_the_state_has_no_row_for_each_client_of_fedavg(monkeypatch):
+    problem = many_clients()
+    all_rows = 8 * problem.n * problem.d
+    monkeypatch.setattr(sampled_runs, "MOST_FLAT_ENTRIES", 0)
+    monkeypatch.setattr(limits, "_ALWAYS_FITS", 0)
+    monkeypatch.setattr(limits, "memory", lambda: all_rows / 2)
+    options = {"steps": 2 * H, "sampled": DRAWN, "measures": "loss", "engine": "auto"}
+    simulate("fedavg", problem, ROUNDS | {"p": 0.01}, every=H, **options)  # its imports take memory too
+    tracemalloc.start()
+    history = simulate("fedavg", problem, ROUNDS | {"p": 0.01}, every=H, **options)
+    _, peak = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert peak < all_rows / 2
+    copy = pickle.loads(pickle.dumps(history))
+    assert copy.final["x"].shape == (1, problem.n, problem.d)
+    assert (copy.final["x"] == history.final["y"]).all()
+    for method, every in (("scaffold_sampled", H), ("fedavg", 1)):
+        with pytest.raises(vr.UsageError, match="the limit of memory"):
+            simulate(method, problem, ROUNDS | {"p": 0.01}, every=every, **options)
+
+
+def test_a_dear_job_records_between_rounds_unless_it_is_told_otherwise(monkeypatch):
+    def records(**options):
+        return make_plan("fedavg", many_clients(), ROUNDS | {"p": 0.01}, 2 * H, sampled=DRAWN, **options).records
+
+    assert list(records()) == list(range(2 * H + 1))
+    monkeypatch.setattr(costs, "DEAR_SECONDS", 0)
+    assert list(records()) == [0, H, 2 * H]
+    assert list(records(every=2)) == [0, 2, 4, 6]
+
+
+def keeps_training(s, w, h, t):
+    x = s.x - h.gamma * vr.grad(w, s.x)
+    return State(x, vr.mean(w, vr.sample(w, x, h.p)) / h.p, s.a, s.b)
+
+
+@pytest.mark.parametrize(
+    ("method", "hyper", "options", "reason"),
+    [
+        ("fedavg", ROUNDS, {"every": H}, None),
+        ("fedavg", ROUNDS, {"every": 1}, "make steps and every multiples of 3"),
+        ("fedavg", ROUNDS, {"track": "best"}, "track reads the models of all"),
+        ("ef21_pp", {"gamma": 0.1}, {"compressor": "hard_threshold:0.1"}, "bits depend on the vector"),
+        (keeps_training, {}, {}, "uses the gradients of those that are not drawn"),
+    ],
+)
+def test_a_dear_job_says_why_all_workers_compute(fast_rounds, monkeypatch, caplog, method, hyper, options, reason):
+    monkeypatch.setattr(costs, "DEAR_SECONDS", 0)
+    method = vr.method(state=State, hyper=Hyper, start=("x", "y"))(method) if callable(method) else method
+    with caplog.at_level(logging.WARNING, "verify_rates"):
+        vr.simulate(method, network(), hyper | {"p": SHARE}, steps=H, sampled=DRAWN, measures="loss", **options)
+    assert [reason in message for message in caplog.messages] == ([True] if reason else [])
