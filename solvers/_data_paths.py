@@ -16,6 +16,10 @@ from verify_rates.solvers._specs import option, split_spec
 _NO_DATA = re.compile(r"[._~]|(readme|licen[cs]e|thumbs\.db|desktop\.ini)\b", re.IGNORECASE)  # how such names begin
 HELD_OUT = re.compile(r"(?<![a-z])(test(ing)?|val|valid(ation)?|dev|eval|held.?out)(?![a-z])", re.IGNORECASE)
 _DATA_ENDINGS = frozenset({".csv", ".tsv", ".parquet", ".npy", ".npz", ".libsvm", ".svm"})
+IDX_NAME = re.compile(  # as train-images-idx3-ubyte.gz, t10k-labels.idx1-ubyte or emnist-digits-test-images-idx3-ubyte
+    r"(?P<collection>(?![._~]).*?)(?P<part>train|t10k|test)[-_](?P<kind>images|labels)[-_.]idx\d[-_.]\w+(\.(gz|bz2|xz))?",
+    re.IGNORECASE,
+)
 _WITH_OPTIONS = re.compile(r"(.+?)\s*(\(\s*\w+\s*=.*\))\s*")
 
 
@@ -55,9 +59,13 @@ def files_in(given: object) -> list[str] | None:
     """The files of a folder, of a pattern such as ``site_*.csv``, or of a list of paths.  None for anything else."""
     if _is_list_of_paths(given):
         return [file for item in given for file in files_in(item) or [os.fspath(item)]]
-    if not isinstance(given, (str, os.PathLike)) or os.path.isfile(given):
+    if not isinstance(given, (str, os.PathLike)):
         return None
     path = os.fspath(given)
+    if idx_files := _idx_files_in(path):
+        return idx_files
+    if os.path.isfile(path):
+        return None
     if os.path.isdir(path):
         entries = [entry for entry in entries_in(path) if not is_no_data(os.path.basename(entry))]
         nothing = f"{path} is a folder without a data file."
@@ -70,6 +78,21 @@ def files_in(given: object) -> list[str] | None:
     if not files:
         raise UsageError(nothing)
     return files
+
+
+def _idx_files_in(path: str) -> list[str]:
+    """The IDX files of a folder or a pattern, or those of the set to which one file belongs."""
+    if os.path.isfile(path):
+        folder, name = os.path.split(path)
+        if not (own := IDX_NAME.fullmatch(name)):
+            return []
+        beside = _idx_files_in(folder or os.curdir)
+        return [file for file in beside if os.path.basename(file).startswith(name[: own.end("part")])]
+    entries = entries_in(path) if os.path.isdir(path) or "*" in path else []
+    files = [entry for entry in entries if os.path.isfile(entry) and not is_no_data(os.path.basename(entry))]
+    if not files and os.path.isdir(raw := os.path.join(path, "raw")):  # as torchvision stores them
+        return _idx_files_in(raw)
+    return [file for file in files if IDX_NAME.fullmatch(os.path.basename(file))]
 
 
 def entries_in(given: object) -> list[str]:

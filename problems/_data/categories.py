@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -64,18 +64,24 @@ def is_category(cell: object) -> bool:
     return is_word(cell) or (isinstance(cell, str) and cell.lstrip()[:1].isdigit() and any(map(str.isalpha, cell)))
 
 
-def has_words(cells: Sequence[object]) -> bool:
-    """Whether most cells are words.  So a few typos do not turn numbers or truth values into categories.
+def has_words(cells: Sequence[object], known: bool | None = None) -> bool:
+    """Whether most cells are words, unless that is known.  So a few typos do not turn numbers into categories.
 
     >>> has_words(["rent", "own", "-"]), has_words(["5 kg", "7 kg"]), has_words(["true", "false", "ture"])
     (True, False, False)
     """
+    if known is not None:
+        return known
     return 2 * sum(is_word(cell) and str(cell).strip().lower() not in STAND_FOR_NUMBERS for cell in cells) > len(cells)
+
+
+def _without_spare_blanks(column: Words) -> list[str]:
+    return [" ".join(cell.split()) for cell in column.cells]
 
 
 def require_categories(source: str, column: Words) -> list[str]:
     """Return its cells without spare blanks.  UsageError unless they are a few words that repeat."""
-    cells = [" ".join(cell.split()) for cell in column.cells]
+    cells = _without_spare_blanks(column)
     counts = Counter(cells)
     if not 2 <= len(counts) <= min(MOST_WORDS, len(cells) / 2, max(FEW_WORDS, len(cells) / ROWS_A_WORD)):
         held = f"{len(counts)} different words in {len(cells)} rows" if len(counts) > 1 else f"only {cells[0][:60]!r}"
@@ -87,13 +93,13 @@ def require_categories(source: str, column: Words) -> list[str]:
     return cells
 
 
-def categories_of(source: str, column: Words, has_clients: bool) -> Categories:
-    """Return a feature for each word.
+def categories_of(source: str, column: Words, has_clients: bool, is_test: bool = False) -> Categories:
+    """Return a feature for each word.  In test data, the words may be any number, and need not repeat.
 
     >>> categories_of("loans.csv", Words("housing", ["rent", "own", "own ", "rent"], False), True).names
     ['housing = own', 'housing = rent']
     """
-    cells = require_categories(source, column)
+    cells = _without_spare_blanks(column) if is_test else require_categories(source, column)
     counts = Counter(cells)
     require_memory(16 * len(cells) * len(counts), f"the column {column.name!r}", f"give drop={column.option}")
     warnings = list(_doubts(column.name, counts))
@@ -101,15 +107,29 @@ def categories_of(source: str, column: Words, has_clients: bool) -> Categories:
         advice = f"drop={column.option} leaves it out, and client={column.option} splits by it"
         warnings.append(f"{column.name!r} is read as categories, with a feature of 0 or 1 for each; {advice}")
     words, numbers = np.unique(np.array(cells, object), return_inverse=True)
-    return Categories([f"{column.name} = {word}" for word in words], np.eye(len(words))[numbers], warnings)
+    block = (numbers[:, None] == np.arange(len(words))).astype(np.float64)
+    return Categories([f"{column.name} = {word}" for word in words], block, [] if is_test else warnings)
+
+
+def spelt_alike(words: Iterable[str]) -> list[str]:
+    """Return the first words that differ only in capitals, blanks or dots.
+
+    >>> spelt_alike(["No", "yes", "no."])
+    ['No', 'no.']
+    """
+    spellings: dict[str, list[str]] = {}
+    for word in sorted(words):
+        spellings.setdefault(plain_spelling(word), []).append(word)
+    return next((alike for alike in spellings.values() if len(alike) > 1), [])
+
+
+def plain_spelling(word: str) -> str:
+    return re.sub(r"[\s_.\"']|-(?=\w)", "", word.casefold())
 
 
 def _doubts(name: str, counts: Counter[str]) -> Iterator[str]:
     """The first word that may be another spelling, a missing value or a typo."""
-    spellings: dict[str, list[str]] = {}
-    for word in sorted(counts):
-        spellings.setdefault(re.sub(r"[\s_.\"']|-(?=\w)", "", word.casefold()), []).append(word)
-    if alike := next((words for words in spellings.values() if len(words) > 1), None):
+    if alike := spelt_alike(counts):
         yield f"{alike[0]!r} and {alike[1]!r} are two categories of {name!r}; if they are one, spell them alike"
     elif missing := next((word for word in counts if word.lower() in LOOK_MISSING), None):
         yield f"{missing!r} is a category of {name!r}; if it means a missing value, fill it or drop those rows"

@@ -12,7 +12,7 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.categories import Words
-from verify_rates.problems._data.formats import as_labels, as_numbers, has_columns, is_table
+from verify_rates.problems._data.formats import as_labels, as_numbers, has_columns, is_one_hot, is_table
 from verify_rates.problems._data.tables import Samples
 from verify_rates.problems._data.usable_cells import refuse_unusable
 from verify_rates.problems._data.usage_report import Account, listed, of_clients
@@ -27,13 +27,22 @@ USUAL_ROWS = 20  # beside clients with so many rows, one with a single row may b
 
 def by_client(given: object) -> dict[str, object]:
     """The items of a list or a dict with a table or a pair (samples, targets) for each client; else nothing."""
-    if not isinstance(given, (list, tuple, dict)):
+    if not isinstance(given, (list, tuple, dict)) or _is_pair_of_matrices(given):
         return {}
     named = given if isinstance(given, dict) else dict(enumerate(given))
     if all(is_table(item) or _is_pair(item) for item in named.values()):
         spelled = str if len(set(map(str, named))) == len(named) else repr  # 1 and "1" are two clients
         return {f"client {spelled(name)}": item for name, item in named.items()}
     return {}
+
+
+def _is_pair_of_matrices(given: Sequence[object] | Mapping[object, object]) -> bool:
+    """Whether two tables are samples and their labels.  Those of two clients would have the same width."""
+    if isinstance(given, Mapping) or len(given) != 2 or not all(map(is_table, given)):
+        return False
+    first, second = (np.shape(table) for table in given)  # type: ignore[call-overload]
+    are_arrays = all(isinstance(table, np.ndarray) for table in given)
+    return first[0] == second[0] > 0 and (is_one_hot(given[1]) or (are_arrays and first != second))
 
 
 def _is_pair(item: object) -> bool:
@@ -51,7 +60,8 @@ def of_pair(source: str, rows: object, targets: object) -> Samples:
     y, classes = as_labels(source, targets)
     if A.shape[0] != len(y):
         raise UsageError(f"{source} has {A.shape[0]} samples but {len(y)} labels.")
-    return Samples(A, y, classes, "as given", account=Account(rows=len(y), features=A.shape[1]))
+    account = Account(rows=len(y), features=A.shape[1], has_one_hot_labels=is_one_hot(targets))
+    return Samples(A, y, classes, "as given", account=account)
 
 
 def joined(parts: Mapping[str, Samples]) -> Samples:

@@ -30,6 +30,10 @@ _CONTROL_BYTES = re.compile(rb"[\x00-\x06\x0e-\x19]")
 _LOOKED_AT = 4096  # bytes that tell whether a file is text
 
 
+class NoSamples(UsageError):
+    """A file or a table is empty.  Among the test sets of several clients, that is no fault."""
+
+
 def unpacked(path: str) -> tuple[bytes, str]:
     """The bytes of a file, decompressed if need be, and the SHA-256 of the file itself."""
     try:
@@ -57,5 +61,5 @@ def text_bytes(path: str, content: bytes, wanted: str = "CSV") -> bytes:
         raise UsageError(f"{path} cannot be read: it is a binary file; save the samples as {wanted} in UTF-8.")
     content = content.removeprefix(codecs.BOM_UTF8).replace(b"\r\n", b"\n").replace(b"\r", b"\n")
     if not content.strip():
-        raise UsageError(f"{path} is empty.")
+        raise NoSamples(f"{path} is empty.")
     return content

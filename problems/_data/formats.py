@@ -21,33 +21,29 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import require_memory
 from verify_rates._support.textfiles import decode
-from verify_rates.errors import UsageError, found
+from verify_rates.errors import UsageError
+from verify_rates.problems._data.array_names import choose_arrays
 from verify_rates.problems._data.categories import Words, has_words, is_category
-from verify_rates.problems._data.files import NO_PICKLES, ZIP
+from verify_rates.problems._data.files import NO_PICKLES, ZIP, NoSamples
+from verify_rates.problems._data.purpose import TRAINING, Purpose
 from verify_rates.problems._data.table_columns import (
-    CLIENT_NAME,
     Column,
     Columns,
     account_of_columns,
     doubts_about,
-    each_of,
     roles_of,
 )
 from verify_rates.problems._data.tables import Samples
 from verify_rates.problems._data.usable_cells import MISSING, TRUTH, BadCell, Unusable, complete_rows
-from verify_rates.problems._data.usage_report import DROPPED, Account, account_of, listed
+from verify_rates.problems._data.usage_report import Account, account_of, listed
 from verify_rates.solvers._data_paths import natural_order
 from verify_rates.solvers._specs import option
 
 with later():
     import pyarrow
     from pyarrow import parquet
+    from scipy import sparse
 
-_ARRAYS = {  # the usual names in an .npz file; np.savez(file, X, y) numbers them
-    "samples": r"(train_)?(x|a|data|features|inputs|images|samples)(_train)?|arr_0",
-    "label": r"(train_)?(y|b|labels?|targets?)(_train)?|arr_1",
-    "client": rf"clients|users?|groups?|{CLIENT_NAME.pattern}",
-}
 _DAMAGE = (
     ValueError,
     OSError,
@@ -81,16 +77,18 @@ class _Part(NamedTuple):
         return f"the {self.kind} {self.name!r}" if self.name else f"the {self.kind}"
 
 
-def binary_samples(path: str, content: bytes, chosen: Chosen, partition: Mapping[str, str]) -> Samples | None:
+def binary_samples(
+    path: str, content: bytes, chosen: Chosen, partition: Mapping[str, str], purpose: Purpose
+) -> Samples | None:
     """The samples of a file in one of the binary formats, which its first bytes tell; None for any other file."""
     if content.startswith(b"\x93NUMPY"):
         with _reading(path, "NumPy"):
             table = np.load(io.BytesIO(content), allow_pickle=False)
-        return of_table(path, table, chosen)
+        return of_table(path, table, chosen, purpose)
     if content.startswith(b"PAR1") and b"\0" in content:
-        return _of_parts(path, _parquet_parts(path, content, partition), chosen)
+        return _of_parts(path, _parquet_parts(path, content, partition), chosen, purpose)
     if content.startswith(ZIP) and (arrays := _archived_arrays(path, content)):
-        return _of_named_arrays(path, arrays, chosen)
+        return _of_named_arrays(path, arrays, chosen, purpose)
     return None
 
 
@@ -142,28 +140,16 @@ def _of_folder(text: str) -> object:
     return text if str(value := option(text)) != text else value
 
 
-def _of_named_arrays(path: str, arrays: dict[str, np.ndarray], chosen: Chosen) -> Samples:
+def _of_named_arrays(path: str, arrays: dict[str, np.ndarray], chosen: Chosen, purpose: Purpose) -> Samples:
     if len(arrays) == 1:
-        return of_table(path, arrays.popitem()[1], chosen)
-    dropped = [found(str(name), arrays, f"array of {path}") for name in each_of(chosen.drop, arrays)]
-
-    def named(role: str, given: Column = None) -> list[str]:
-        if given is None:
-            return [name for name in arrays if re.fullmatch(_ARRAYS[role], name, re.IGNORECASE) and name not in dropped]
-        return [] if given is False else [found(str(given), arrays, f"array of {path}")]
-
-    samples, labels, clients = named("samples"), named("label", chosen.label), named("client", chosen.client)
-    if len(samples) != 1 or len(labels) != 1 or len(clients) > 1:
-        held = ", ".join(list(arrays)[:8])
-        raise UsageError(f"{path} has the arrays {held}; it needs one called X, one called y, and perhaps client.")
-    parts = {name: _Part("array", name, np.atleast_1d(array)) for name, array in arrays.items()}
-    used = [parts[name] for name in dict.fromkeys([*samples, *labels, *clients])]
-    read = _of_parts(path, used, Chosen(labels[0], clients[0] if clients else False))
-    advice = "" if clients else "if one names the clients, give the option client=NAME"
-    others = account_of(
-        map(str, parts.values()), map(str, used), {str(parts[name]): DROPPED for name in dropped}, advice
-    )
-    return read._replace(columns=(), account=read.account.beside(others))
+        return of_table(path, arrays.popitem()[1], chosen, purpose)
+    samples, label, client, account = choose_arrays(path, list(arrays), *chosen, purpose)
+    account = account._replace(has_one_hot_labels=is_one_hot(arrays[label]))
+    arrays[label] = np.asarray(without_one_hot(arrays[label]))
+    used = dict.fromkeys([samples, label, *filter(None, [client])])
+    parts = [_Part("array", name, np.atleast_1d(arrays[name])) for name in used]
+    read = _of_parts(path, parts, Chosen(label, client or False))
+    return read._replace(columns=(), account=read.account.beside(account))
 
 
 def is_table(given: object) -> bool:
@@ -185,16 +171,17 @@ def has_columns(rows: object) -> bool:
     return _is_frame(rows)
 
 
-def of_labelled_table(source: str, table: object, targets: object, chosen: Chosen) -> Samples:
+def of_labelled_table(source: str, table: object, targets: object, chosen: Chosen, purpose: Purpose) -> Samples:
     """Read a pair (X, y) as the table that has y as one more column.  As in scikit-learn, rows match by position."""
     if chosen.label is not None:
         raise UsageError("the labels of a pair (X, y) are y; leave out the option label, or give one table.")
-    columns = _columns_of(table)
+    of_labels = Account(has_one_hot_labels=is_one_hot(targets))
+    columns, targets = _columns_of(table), without_one_hot(targets)
     labels = np.atleast_1d(np.asarray(targets, dtype=object) if isinstance(targets, list) else np.asarray(targets))
     if columns and len(columns[0].values) != len(labels):
         raise UsageError(f"{source} has {len(columns[0].values)} samples but {len(labels)} labels.")
     label = _Part("column", _LABEL, labels.ravel() if labels.size == len(labels) else labels)
-    samples = _of_parts(source, [*columns, label, *_index_of(table)], chosen._replace(label=_LABEL))
+    samples = _of_parts(source, [*columns, label, *_index_of(table)], chosen._replace(label=_LABEL), purpose)
 
     doubts = []
     if (name := getattr(targets, "name", None)) in (*samples.columns, *(one.name for one in samples.words)):
@@ -204,7 +191,7 @@ def of_labelled_table(source: str, table: object, targets: object, chosen: Chose
         doubts.append("X and y have their index in different orders, but are matched by position; give y.loc[X.index]")
     has_names = any(part.name not in (str(j), f"column {j + 1}") for j, part in enumerate(columns))
     names = samples.columns if has_names else ()
-    return samples._replace(label="", columns=names, account=samples.account.warning(*doubts))
+    return samples._replace(label="", columns=names, account=samples.account.beside(of_labels).warning(*doubts))
 
 
 def _columns_of(table: object) -> list[_Part]:
@@ -217,13 +204,13 @@ def _columns_of(table: object) -> list[_Part]:
     return [_Part("column", str(name), np.asarray(column)) for name, column in cast(Mapping, table).items()]
 
 
-def of_table(source: str, table: np.ndarray | Mapping[object, object], chosen: Chosen) -> Samples:
+def of_table(source: str, table: np.ndarray | Mapping[object, object], chosen: Chosen, purpose: Purpose) -> Samples:
     """If the columns have no names, the last one holds the labels by default."""
     if isinstance(table, np.ndarray) and not is_table(table):
         raise UsageError(f"{source} has the shape {table.shape}; it needs a row for each sample, with its label last.")
     if isinstance(table, np.ndarray) and not table.dtype.names and chosen.label is None:
         chosen = chosen._replace(label="last")
-    return _of_parts(source, [*_columns_of(table), *_index_of(table)], chosen)
+    return _of_parts(source, [*_columns_of(table), *_index_of(table)], chosen, purpose)
 
 
 def _index_of(frame: object) -> list[_Part]:
@@ -235,19 +222,21 @@ def _index_of(frame: object) -> list[_Part]:
     return [_Part("index", name, np.asarray(index.get_level_values(k))) for k, name in enumerate(names)]
 
 
-def _of_parts(source: str, parts: Sequence[_Part], chosen: Chosen) -> Samples:
+def _of_parts(source: str, parts: Sequence[_Part], chosen: Chosen, purpose: Purpose = TRAINING) -> Samples:
     in_columns = {part.name for part in parts if part.kind != "index"}
     parts = sorted(parts, key=lambda part: part.kind == "index")
     index = [j for j, part in enumerate(parts) if part.kind == "index"]
     names = ["" if j in index and part.name in in_columns else part.name for j, part in enumerate(parts)]
     arrays = [part.values for part in parts]
-    roles = roles_of(source, names, *chosen, index)
+    roles = roles_of(source, names, *chosen, index, is_test=purpose.is_test)
     if len(set(map(len, arrays))) > 1:
         lengths = ", ".join(f"{part.name} has {len(part.values)}" for part in parts)
         raise UsageError(f"the arrays of {source} need one row for each sample, but {lengths}.")
-    if not len(arrays[0]) or not roles.features:
-        raise UsageError(f"{source} has no {'samples' if roles.features else 'features'}.")
-    missing = {j: _missing_in(parts[j]) for j in (*roles.features, roles.label)}
+    if not roles.features:
+        raise UsageError(f"{source} has no features.")
+    if not len(arrays[0]):
+        raise NoSamples(f"{source} has no samples.")
+    missing = {j: _missing_in(parts[j], purpose.holds_words(names[j])) for j in (*roles.features, roles.label)}
     is_complete, unusable = complete_rows(source, names, missing, roles.label)
     if roles.client is not None:  # before any row is left out, so that the refusal counts as the user does
         _without_gaps(f"the client in {source}", arrays[roles.client])
@@ -258,7 +247,7 @@ def _of_parts(source: str, parts: Sequence[_Part], chosen: Chosen) -> Samples:
     for j in [j for j in roles.features if j not in unusable]:
         part = parts[j]._replace(values=arrays[j])
         try:
-            if _has_texts(part) and has_words(part.values.tolist()):
+            if _has_texts(part) and has_words(part.values.tolist(), known=purpose.holds_words(names[j])):
                 words.append(Words(names[j], _words(source, part, rows), chosen.client is None))
             else:
                 blocks.append(_numbers(source, part, rows))
@@ -271,7 +260,8 @@ def _of_parts(source: str, parts: Sequence[_Part], chosen: Chosen) -> Samples:
     distinct = [j for j in roles.row_names if not names[j] or len(set(map(str, arrays[j]))) == len(y)]
     account = account_of_columns(list(map(str, parts)), roles, distinct).beside(_account_of_rows(source, is_complete))
     single = [(names[j], block) for j, block in zip(numeric, blocks, strict=True) if block.shape[1] == 1]
-    account = account.beside(*(doubts_about([name], block, chosen.client) for name, block in single))
+    if not purpose.is_test:
+        account = account.beside(*(doubts_about([name], block, chosen.client) for name, block in single))
     account = account._replace(rows=len(arrays[0]), features=sum(block.shape[1] for block in blocks))
     samples = Samples(A, y, classes, "arrays, features as they are", names[roles.label], features, account=account)
     samples = samples._replace(
@@ -291,7 +281,7 @@ def _has_texts(part: _Part) -> bool:
     return part.kind == "column" and part.values.ndim == 1 and part.values.dtype.kind in "OU"
 
 
-def _missing_in(part: _Part) -> np.ndarray:
+def _missing_in(part: _Part, holds_words: bool | None) -> np.ndarray:
     """Return which cells of a column are missing.  A DataFrame marks them itself, so among words NA is a word."""
     values = part.values
     if part.kind == "column" and values.ndim == 1 and values.dtype.kind == "f":
@@ -299,7 +289,7 @@ def _missing_in(part: _Part) -> np.ndarray:
     if not _has_texts(part):
         return np.zeros(len(values), bool)
     cells = values.tolist()
-    marks = ("?", "") if has_words([cell for cell in cells if not _is_null(cell)]) else MISSING
+    marks = ("?", "") if has_words([cell for cell in cells if not _is_null(cell)], holds_words) else MISSING
     return np.array([cell.strip().lower() in marks if isinstance(cell, str) else _is_null(cell) for cell in cells])
 
 
@@ -373,11 +363,30 @@ def as_numbers(what: str, values: object, way_out: str = "") -> np.ndarray:
 def as_labels(source: str, values: object) -> tuple[np.ndarray, tuple[str, ...]]:
     """The labels as numbers, and the words for which they stand, if any."""
     what = f"the label in {source}"
-    labels = _without_gaps(what, values)
+    labels = _without_gaps(what, without_one_hot(values))
     if labels.dtype.kind not in "US":
         return as_numbers(what, labels).ravel(), ()
     classes, numbers = np.unique(labels.astype(str), return_inverse=True)
     return numbers, tuple(classes.tolist())
+
+
+def is_one_hot(values: object) -> bool:
+    """Whether it is a matrix of 0 and 1 with several columns, and with one 1 in each row."""
+    try:
+        marks = values.toarray() if sparse.issparse(values) else np.asarray(values)  # type: ignore[attr-defined]
+    except (TypeError, ValueError):
+        return False
+    if marks.ndim != 2 or marks.shape[1] < 2 or marks.dtype.kind not in "biuf":
+        return False
+    return bool(((marks == 0) | (marks == 1)).all() and (marks.sum(axis=1) == 1).all())
+
+
+def without_one_hot(labels: object) -> object:
+    """Return the class of each row if the labels are one-hot.  The columns of a DataFrame name their classes."""
+    if not is_one_hot(labels):
+        return labels
+    places = np.asarray((labels if sparse.issparse(labels) else np.asarray(labels)).argmax(axis=1)).ravel()  # type: ignore[attr-defined]
+    return np.array(list(labels.columns))[places] if _is_frame(labels) else places  # type: ignore[attr-defined]
 
 
 def _without_gaps(what: str, values: object) -> np.ndarray:

@@ -5,7 +5,9 @@ Both parts are raw here.  So the features can then be standardised by the traini
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import os
+import re
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from numbers import Real
@@ -15,8 +17,13 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.lists import counted
 from verify_rates.errors import UsageError
+from verify_rates.problems._data.categories import plain_spelling
 from verify_rates.problems._data.datasets import Dataset, Preparation, dataset, raw_data
+from verify_rates.problems._data.libsvm_columns import with_common_columns
+from verify_rates.problems._data.purpose import Purpose
+from verify_rates.problems._data.repeated_rows import of_repeated_rows
 from verify_rates.problems._data.usage_report import listed
+from verify_rates.solvers._data_paths import paths_in
 
 with later():
     from scipy import sparse
@@ -60,13 +67,20 @@ def _rows(whole: Dataset, rows: np.ndarray) -> Dataset:
     return replace(whole, A=whole.A[rows], y=whole.y[rows], clients=clients)
 
 
-def read_test_data(given: object, training: Dataset, reading: Mapping[str, object], steps: Preparation) -> Dataset:
-    """Read them as the training data were read.  They will get the same ``steps``, and may ask for no others."""
-    test, own_steps = _read_like(given, reading)
-    if test._first_index is not None:  # a LIBSVM file may lack the first columns or the last
-        first = test._first_index if training._first_index is None else training._first_index
-        if (first, training.A.shape[1]) != (test._first_index, test.A.shape[1]):
-            test = _in_columns(given, training, zero_based=first == 0)
+def is_same_source(data: object, held_out: object) -> bool:
+    """Whether both name the same files, which then hold both sets."""
+    own, other = ({os.path.abspath(path) for path in paths_in(given)} for given in (data, held_out))
+    return bool(own) and own == other
+
+
+def read_test_data(
+    given: object, training: Dataset, reading: Mapping[str, object], steps: Preparation, *, shares_source: bool
+) -> tuple[Dataset, Dataset]:
+    """Read them as the training data were read.  They will get the same ``steps``, and may ask for no others.
+
+    The training data are returned first, since a LIBSVM file gets the columns that only its test file uses.
+    """
+    test, own_steps = _read_like(given, reading, _purpose_beside(training, shares_source=shares_source))
     for name, own, wanted in zip(Preparation._fields, own_steps, steps, strict=True):
         if own not in (None, wanted):
             raise UsageError(f"held_out gets the option {name} of the training data; give it only there.")
@@ -74,36 +88,45 @@ def read_test_data(given: object, training: Dataset, reading: Mapping[str, objec
         raise UsageError(
             "with test data, give both sets as they are; the problem's options standardise and intercept treat both."
         )
-    return test
+    return with_common_columns(training, test)
 
 
-def _read_like(given: object, reading: Mapping[str, object]) -> tuple[Dataset, Preparation]:
+def _purpose_beside(training: Dataset, *, shares_source: bool) -> Purpose:
+    of_words = tuple(f"{name} = " for name in training.categories)
+    numbers = [name for name in training.columns if not name.startswith(of_words)]
+    return Purpose(
+        is_test=True,
+        shares_source=shares_source,
+        words=tuple(name.casefold() for name in training.categories),
+        numbers=tuple(name.casefold() for name in numbers),
+        has_header=not re.fullmatch(r"column \d+", training.label),
+    )
+
+
+def _read_like(given: object, reading: Mapping[str, object], purpose: Purpose) -> tuple[Dataset, Preparation]:
     """The test data need not be a table, or have the columns that training leaves out."""
     names = [name for name in OF_TABLES if reading.get(name) is not None]
     try:
-        return raw_data(given, {name: reading[name] for name in names})
+        return raw_data(given, {name: reading[name] for name in names}, purpose)
     except UsageError as error:
         for count in reversed(range(len(names))):
             with suppress(UsageError):
-                return raw_data(given, {name: reading[name] for name in names[:count]})
+                return raw_data(given, {name: reading[name] for name in names[:count]}, purpose)
         raise UsageError(f"held_out: {error}") from None
 
 
-def _in_columns(given: object, training: Dataset, *, zero_based: bool) -> Dataset:
-    features = training.A.shape[1]
-    try:
-        return raw_data(given, {"features": features, "zero_based": zero_based})[0]
-    except UsageError as error:
-        raise UsageError(f"held_out must fit the {features} features of {training.name}: {error}") from None
-
-
-def like_training(test: Dataset, training: Dataset, *, has_classes: bool) -> Dataset:
+def like_training(test: Dataset, training: Dataset, positive: str | float | None, *, has_classes: bool) -> Dataset:
     """Return the test data with the columns of the training data, and with their numbers for the labels."""
     test = _spelt_like(test, training)
     if test.label and training.label and test.columns and training.columns and test.label != training.label:
         raise UsageError(f"held_out has the label {test.label!r}, but {training.name} has {training.label!r}.")
     test = _with_columns(test, training)
-    return replace(test, y=_labels(test, training)) if has_classes or test.classes or training.classes else test
+    if has_classes or test.classes or training.classes:
+        test = _with_labels(test, training, positive)
+
+    sets = (training, test) if training._has_bytes == test._has_bytes else (training.in_floats(), test.in_floats())
+    known, own = ([one.A, one.y[:, None]] for one in sets)
+    return replace(test, account=test.account.warning(*of_repeated_rows([known], own)))
 
 
 def _spelt_like(test: Dataset, training: Dataset) -> Dataset:
@@ -125,9 +148,9 @@ def _with_columns(test: Dataset, training: Dataset) -> Dataset:
         if test.categories or training.categories:
             raise UsageError("columns of words need a header, in both held_out and the training data.")
         if (own := test.A.shape[1]) != (wanted := training.A.shape[1]):
-            raise UsageError(
-                f"held_out has {counted(own, 'feature')}, but {training.name} has {wanted}; give it the same."
-            )
+            is_short_file = training._numbering is not None and own > wanted
+            advice = f"give the LIBSVM file the option features={own}" if is_short_file else "give it the same"
+            raise UsageError(f"held_out has {counted(own, 'feature')}, but {training.name} has {wanted}; {advice}.")
         return test
     if test.columns == training.columns:
         return test
@@ -157,16 +180,32 @@ def _other_columns(first: Dataset, second: Dataset, of_words: tuple[str, ...]) -
     return list(map(repr, dict.fromkeys(columns)))
 
 
-def _labels(test: Dataset, training: Dataset) -> np.ndarray:
+def _with_labels(test: Dataset, training: Dataset, positive: str | float | None) -> Dataset:
+    """Beside ``positive``, a label that training lacks is one of the others."""
     values, places = np.unique(test.y, return_inverse=True)
     known = np.unique(training.y)
     numbers = dict(zip(_names(training, known), known.tolist(), strict=True))
-    names = _names(test, values)
-    if unknown := [repr(name) for name in names if name not in numbers]:
-        raise UsageError(
-            f"held_out has the label {unknown[0]}, but those of {training.name} are {listed(list(map(repr, numbers)))}."
-        )
-    return np.array([numbers[name] for name in names])[places]
+    names, doubts = _names(test, values), []
+    of_training = listed(list(map(repr, numbers)))
+    for name, usual in _other_spellings(names, training.classes).items():
+        numbers[name] = numbers[usual]
+        doubts.append(f"the label {name!r} is read as {usual!r} of {training.name}")
+    if unknown := [name for name in names if name not in numbers]:
+        if positive is None or bool(test.classes) != bool(training.classes):
+            raise UsageError(f"held_out has the label {unknown[0]!r}, but those of {training.name} are {of_training}.")
+        numbers |= dict.fromkeys(unknown, training.y[training.one_against_rest(positive).y.argmin()])
+        doubts.append(f"labels that {training.name} lacks count as not positive: {listed(list(map(repr, unknown)))}")
+    y = np.array([numbers[name] for name in names])[places]
+    return replace(test, y=y, account=test.account.warning(*doubts))
+
+
+def _other_spellings(names: Sequence[str], classes: Sequence[str]) -> dict[str, str]:
+    """Return the class for each name that differs from just one in capitals or dots, as '>50K.' in UCI's adult.test."""
+    by_spelling: dict[str, list[str]] = {}
+    for one in classes:
+        by_spelling.setdefault(plain_spelling(one), []).append(one)
+    alike = {name: by_spelling.get(plain_spelling(name), []) for name in names if name not in classes}
+    return {name: usual[0] for name, usual in alike.items() if len(usual) == 1}
 
 
 def _names(data: Dataset, labels: np.ndarray) -> list[str]:

@@ -34,9 +34,18 @@ class Roles(NamedTuple):
 
 
 def roles_of(
-    source: str, names: Sequence[str], label: Column, client: Column, drop: Columns = None, index: Collection[int] = ()
+    source: str,
+    names: Sequence[str],
+    label: Column,
+    client: Column,
+    drop: Columns = None,
+    index: Collection[int] = (),
+    *,
+    is_test: bool = False,
 ) -> Roles:
     """``client=False`` says that no column holds the clients.  The places ``index`` are never features.
+
+    Test data may lack the named columns that training leaves out.
 
     >>> roles_of("visits.csv", ["id", "Client ID", "age", "note", "y"], None, None, drop="note")
     Roles(label=4, client=1, features=[2], dropped=[3], row_names=[0])
@@ -46,7 +55,17 @@ def roles_of(
     def place(option: str, column: str | int) -> int:
         return _place(source, names if str(column) in names else columns, option, column)
 
-    dropped = [place("drop", column) for column in each_of(drop, names)]
+    def is_lacking(column: Column) -> bool:
+        if not is_test or not isinstance(column, str):
+            return False
+        try:
+            place("drop", column)
+        except UsageError:
+            return True
+        return False
+
+    client = False if is_lacking(client) else client
+    dropped = [place("drop", column) for column in each_of(drop, names) if not is_lacking(column)]
     kept = {j: name for j, name in enumerate(names) if j not in dropped}
     target = _usual_label(source, kept) if label is None else place("label", label)
     if client is None:

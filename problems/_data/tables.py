@@ -12,8 +12,9 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates._support.textfiles import Row, Text
-from verify_rates.errors import UsageError
 from verify_rates.problems._data.categories import Words, has_words, is_category
+from verify_rates.problems._data.files import NoSamples
+from verify_rates.problems._data.purpose import TRAINING, Purpose
 from verify_rates.problems._data.table_columns import (
     LABEL_NAMES,
     Column,
@@ -34,6 +35,14 @@ _DOTTED_DATE = re.compile(r"\d+\.\d\d?\.\d+")
 _GROUPED = {mark: re.compile(rf"[-+]?[1-9]\d{{0,2}}(\{mark}\d{{3}})+") for mark in ".,"}  # perhaps with thousands
 
 
+class Numbering(NamedTuple):
+    """How a LIBSVM file counts its columns, and whether the user has said so."""
+
+    first: int
+    is_first_given: bool
+    is_width_given: bool
+
+
 class Samples(NamedTuple):
     """``A`` is (N, d) and ``y`` is (N,).  Labels that are words are numbered in the order of ``classes``."""
 
@@ -49,7 +58,7 @@ class Samples(NamedTuple):
     words: tuple[Words, ...] = ()  # further columns, which are not yet in A
     unusable: tuple[Unusable, ...] = ()  # columns for which the data will be refused
     dropped: tuple[str, ...] = ()
-    first_index: int | None = None  # the number of the first column of a LIBSVM file
+    numbering: Numbering | None = None
 
 
 def separator_of(text: str) -> str | None:
@@ -75,6 +84,7 @@ def samples_in(
     client: Column = None,
     drop: Columns = None,
     partition: Mapping[str, str] | None = None,
+    purpose: Purpose = TRAINING,
 ) -> Samples:
     """Read a table.  ``label`` is a column's name, its number from 1, "first" or "last";
     None looks for a usual name.  The same holds for ``client``.  ``drop`` names columns to leave out, and
@@ -93,14 +103,15 @@ def samples_in(
     )
     rows = _without_empty_columns(rows[next(names_the_label, 0) :])
     if not rows:
-        raise UsageError(f"{file.path} has no samples.")
+        raise NoSamples(f"{file.path} has no samples.")
     first_line, first = rows[0]
     reasons |= {line: "above the table" for line in found if line < first_line}
     words = sum(not _is_number(cell) and cell.lower() not in (*MISSING, *TRUTH) for cell in first)
     names_by_place = isinstance(client, int) or client in ("first", "last")  # then a sample may have two words
     most_words = 1 + bool(client and names_by_place and words < len(first))
     most_words += sum(isinstance(column, int) for column in each_of(drop, ())) * (words < len(first))
-    has_header = (words > most_words and not _starts_with_a_sample(rows)) or (words > 0 and _has_label(first, label))
+    is_sample = _starts_with_a_sample(rows) or (not purpose.has_header and words < len(first))
+    has_header = (words > most_words and not is_sample) or (words > 0 and _has_label(first, label))
     names = first if has_header else [f"column {j + 1}" for j in range(len(first))]
     rows = rows[has_header:]
     for line, cells in rows:
@@ -109,7 +120,7 @@ def samples_in(
     if further := {name: value for name, value in (partition or {}).items() if name not in names}:
         names = [*names, *further]
         rows = [(line, [*cells, *further.values()]) for line, cells in rows]
-    roles = roles_of(str(file.path), names, label, client, drop)
+    roles = roles_of(str(file.path), names, label, client, drop, is_test=purpose.is_test)
     target, holder, features = roles.label, roles.client, roles.features
     naming = [j for j in (holder, *roles.row_names) if j is not None]
     while len(rows) > 1 and any(_TOTAL.fullmatch(rows[-1][1][j]) for j in naming):
@@ -132,7 +143,7 @@ def samples_in(
     numbers, categories = {}, []
     for j in [j for j in features if j not in unusable]:
         try:
-            if has_words([cells[j] for _, cells in rows]):
+            if has_words([cells[j] for _, cells in rows], known=purpose.holds_words(names[j])):
                 categories.append(Words(names[j], _words(file, rows, names[j], j), client is None))
             else:
                 numbers[j] = [_number(file, line, names[j], cells[j], mark) for line, cells in rows]
@@ -145,7 +156,7 @@ def samples_in(
         count = f"{len(incomplete)} of {len(rows) + len(incomplete)}, first line {incomplete[0]}"
         how += f"; rows with a missing value are left out ({count})"
         account = account.warning(f"rows of {os.path.basename(file.path)} with a missing value are left out ({count})")
-    if rows:
+    if rows and not purpose.is_test:
         account = account.beside(doubts_about([names[j] for j in features], A, client))
     labels = [cells[target] for _, cells in rows]
     if any(_is_number(cell) or not cell for cell in labels):

@@ -26,6 +26,7 @@ class Account(NamedTuple):
     features: int | None = None
     ids: frozenset[object] = frozenset()  # of the clients, as the data spell them
     likely_ids: tuple[str, ...] = ()  # features that look like ids, as the option drop names them
+    has_one_hot_labels: bool = False
 
     def beside(self, *others: Account) -> Account:
         """With the sentences of the others, each once."""
@@ -34,6 +35,7 @@ class Account(NamedTuple):
             left_out=tuple(dict.fromkeys(chain.from_iterable(one.left_out for one in accounts))),
             warnings=tuple(dict.fromkeys(chain.from_iterable(one.warnings for one in accounts))),
             likely_ids=tuple(dict.fromkeys(chain.from_iterable(one.likely_ids for one in accounts))),
+            has_one_hot_labels=any(one.has_one_hot_labels for one in accounts),
         )
 
     def warning(self, *sentences: str) -> Account:

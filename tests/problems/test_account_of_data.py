@@ -299,7 +299,7 @@ def test_truth_values_count_as_0_and_1(words):
 
 def plant(monkeypatch, module, name, damage):
     sound = getattr(module, name)
-    monkeypatch.setattr(module, name, lambda *arguments: damage(sound(*arguments)))
+    monkeypatch.setattr(module, name, lambda *arguments, **named: damage(sound(*arguments, **named)))
 
 
 PLANTED = {

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import json
 import math
 import pickle
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import verify_rates as vr
@@ -109,14 +111,129 @@ def test_a_libsvm_file_gets_the_columns_of_the_training_file(files, first, row):
 
 
 @pytest.mark.parametrize(
+    ("test", "rows", "test_row"),
+    [("1 3:5\n", [[1, 0, 0], [0, 1, 0]], [0, 0, 5]), ("1 0:5\n", [[0, 1, 0], [0, 0, 1]], [5, 0, 0])],
+)
+def test_two_libsvm_files_get_the_columns_of_both(files, test, rows, test_row):
+    problem = files("1 1:1\n-1 2:1\n", test, "logistic")
+    assert (dense(problem.A).tolist(), dense(problem._test.A).tolist()) == (rows, [test_row])
+    with pytest.raises(UsageError, match=r"^held_out (must fit the 2 features|has the index 0)"):
+        files("1 1:1\n-1 2:1\n", test, "logistic", features=2, zero_based=False)
+
+
+def test_a_libsvm_test_file_may_have_only_empty_rows(files):
+    assert dense(files("1 1:1\n-1 2:1\n", "1\n", "logistic")._test.A).tolist() == [[0, 0]]
+
+
+@pytest.mark.parametrize("first", [0, 1])
+@pytest.mark.parametrize("file_is_test", [True, False])
+def test_the_other_set_shows_from_where_a_libsvm_file_counts(tmp_path, caplog, first, file_is_test):
+    rows = np.c_[np.zeros(60), X + np.array([9, 0, 0]), np.zeros(60)]
+    lines = (f"{y} " + " ".join(f"{j + first}:{row[j]!s}" for j in (1, 2, 3)) for row, y in zip(rows, Y, strict=True))
+    (file := tmp_path / "rows.t").write_text("\n".join(list(lines)[:30]))
+    if file_is_test:
+        read = get_problem("logistic", data=(rows[30:], Y[30:]), held_out=file)._test.A
+    else:
+        read = get_problem("logistic", data=file, features=5, held_out=(rows[30:], Y[30:]), shards="ordered").A
+    assert np.array_equal(dense(read), rows[:30])
+    assert f"are counted from {first}" in caplog.text and "zero_based" in caplog.text
+
+
+@pytest.mark.parametrize(
+    ("training", "test", "options", "rows"),
+    [
+        (TRAINING, "age,home,y\n7,rent,no\n", "", [[7, 0, 0, 1]]),
+        ("1,own,a,no\n2,own,b,yes\n3,rent,a,no\n4,rent,b,no\n", "7,own,b,no\n", "(label=last)", [[7, 1, 0, 0, 1]]),
+        ("d,y\n" + "fwd,0\nrwd,1\n4wd,0\n" * 2, "d,y\n4wd,0\n4wd,1\n", "", [[1, 0, 0]] * 2),
+        ("id,a,note,y\n1,5,x,0\n2,6,x,1\n", "a,note,y\n7,x,0\n", "(drop=id|note)", [[7]]),
+    ],
+    ids=["one word", "no header", "words that begin with digits", "one of the dropped columns"],
+)
+def test_the_training_table_decides_what_a_column_is(files, training, test, options, rows):
+    assert dense(files(training, test, of_data=options)._test.A).tolist() == rows
+
+
+def test_a_word_in_a_column_of_numbers_is_named(files):
+    with pytest.raises(UsageError, match=r"^held_out: .*line 2.*age is 'old'"):
+        files(TRAINING, "age,home,y\nold,rent,no\n")
+
+
+def test_labels_are_matched_despite_their_spelling_and_new_ones_are_not_positive(files, caplog):
+    problem = files(TRAINING, "age,home,y\n7,own,Yes.\n8,own,never\n9,own,no\n", "logistic", positive="yes")
+    assert problem._test.y.tolist() == [1, -1, -1]
+    assert "'Yes.' is read as 'yes'" in caplog.text and "count as not positive: 'never'" in caplog.text
+
+
+def test_a_client_may_have_no_test_rows(tmp_path):
+    training = [(X[:20], Y[:20]), (X[20:40], Y[20:40])]
+    users = {"a": {"x": [], "y": []}, "b": {"x": X[40:].tolist(), "y": Y[40:].tolist()}}
+    (leaf := tmp_path / "test.json").write_text(json.dumps({"user_data": users}))
+    frame = pd.DataFrame(X[40:], columns=list("abc")).assign(y=Y[40:])
+    (folder := tmp_path / "sites").mkdir()
+    for name, text in {"a.csv": "", "b.csv": "a,b,c,y\n", "c.csv": frame.to_csv(index=False)}.items():
+        (folder / name).write_text(text)
+    for test in ([(X[:0], Y[:0]), (X[40:], Y[40:])], leaf, [frame[:0], frame], folder):
+        problem = get_problem("logistic", data=training, held_out=test)
+        assert np.array_equal(problem._test.A, X[40:]) and "(no samples)" in problem.data_read
+
+
+@pytest.mark.parametrize(
+    ("names", "options"),
+    [
+        ("x_train y_train x_test y_test", {}),
+        ("train_images train_labels test_images test_labels", {}),
+        ("X y X_val y_val", {}),
+        ("X_train sick_train X_test sick_test", {"label": "sick_train"}),
+    ],
+)
+def test_an_npz_file_gives_its_test_arrays(tmp_path, caplog, names, options):
+    arrays = dict(zip(names.split(), (X[:40], Y[:40], X[40:], np.eye(2)[Y[40:]]), strict=True))
+    np.savez(file := tmp_path / "both.npz", **arrays)
+    problem = get_problem("softmax", data=file, held_out=file, shards="ordered", **options)
+    assert np.array_equal(problem.A, X[:40]) and np.array_equal(problem._test.A, X[40:])
+    assert np.array_equal(problem._test.y, Y[40:]) and not caplog.text
+
+
+def test_test_rows_that_repeat_the_training_rows_get_a_warning(caplog):
+    coarse = np.sign(X)  # fresh rows of a few values repeat by chance
+    get_problem("logistic", data=(coarse[:40], Y[:40]), held_out=(coarse[40:], Y[40:]))
+    get_problem("logistic", data=(X[:40], Y[:40]), held_out=(X[40:], Y[40:]))
+    assert not caplog.text
+    get_problem("logistic", data=(X[:40], Y[:40]), held_out=(X[35:], Y[35:]))
+    assert "5 of the 25 held-out samples are also training samples" in caplog.text
+    mostly_zero = np.c_[X, np.zeros((60, 97))]
+    get_problem("logistic", data=(mostly_zero, Y), held_out=(mostly_zero[::-2], Y[::-2]))
+    assert "all 30 held-out samples are also training samples" in caplog.text
+
+
+@pytest.mark.parametrize("form", [np.asarray, np.ndarray.tolist, pd.DataFrame])
+def test_one_hot_labels_are_classes_and_images_are_flattened(form):
+    classes = np.arange(60) % 3
+    for rows in (X, X[:, None], pd.DataFrame(X)):
+        problem = get_problem("softmax", data=(rows, form(np.eye(3)[classes])), shards="ordered")
+        assert np.array_equal(problem.A, X) and np.array_equal(problem.y, classes)
+        with pytest.raises(UsageError, match=r"^ridge needs one number .* one-hot"):
+            get_problem("ridge", data=(rows, form(np.eye(3)[classes])))
+    with pytest.raises(UsageError, match="have 2 columns"):
+        get_problem("softmax", data=(X, X[:, :2]))
+
+
+def test_labels_that_may_be_no_classes_get_a_warning(caplog):
+    get_problem("softmax", data=(X, ["no", "yes", "Yes"] * 20))
+    get_problem("softmax", data=(X, X[:, 0]))
+    assert "'Yes' and 'yes' are two labels" in caplog.text and "60 values in 60 rows" in caplog.text
+
+
+@pytest.mark.parametrize(
     ("training", "test", "said"),
     [
         (TRAINING, "age,y\n1,no\n2,yes\n", "lacks the column 'home'"),
         ("a,b,y\n1,2,0\n3,4,1\n", "a,c,y\n1,2,0\n3,4,1\n", "lacks the column 'b'"),
         ("a,y\n1,0\n3,1\n", "a,c,y\n1,2,0\n3,4,1\n", "has the column 'c'"),
         ("a,y\n1,0\n3,1\n", "a,y\n1,-1\n3,1\n", "has the label '-1', but those of train.txt are '0' and '1'"),
-        ("1 1:1\n-1 2:1\n", "1 3:1\n", "must fit the 2 features"),
-        ("1 1:1\n-1 2:1\n", "1 0:1\n", "must fit the 2 features"),
+        ("a,b,y\n1,2,-1\n3,4,1\n", "1 3:1\n", "must fit the 2 features"),
+        ("a,b,y\n1,2,-1\n3,4,1\n", "1 0:1 2:1\n", "must fit the 2 features"),
+        ("1 1:1\n-1 2:1\n", "a,b,c,y\n1,2,3,-1\n", "has 3 features, .* the option features=3"),
         ("1 1:1\n-1 2:1\n", "a,y\n1,-1\n3,1\n", "has 1 feature, but train.txt has 2"),
     ],
 )

@@ -20,8 +20,13 @@ with later():
     from verify_rates.problems._data.sharded_problem import Sharded
 
 PREFIX = "problem."  # as in problem.alpha, where the method has an alpha too
-# Methods use these letters too.  They mean the problem's only beside the option that gives them an effect.
-NEEDED_BY = {"alpha": ("shards", "dirichlet"), "p": ("noise", "two_point")}
+# These names mean the problem's options only beside the one that gives them an effect.  Methods use some of them too.
+NEEDED_BY = {
+    "alpha": ("shards", "dirichlet"),
+    "pieces": ("shards", "pathological"),
+    "similarity": ("shards", "similarity"),
+    "p": ("noise", "two_point"),
+}
 Options = Mapping[str, object]
 
 

@@ -21,7 +21,12 @@ from verify_rates.theory._typeset.label_formulas import find_formulas
 Labels = Sequence[str] | Mapping[str, str] | None
 HELD_OUT = (ACCURACY, "held_out_loss")
 CONCENTRATION = "Dirichlet concentration"
-SPLITS = {"iid": "IID data", "label": "non-IID data", "dirichlet": "Dirichlet split"}
+SPLITS = {
+    "iid": "IID data",
+    "label": "non-IID data",
+    "dirichlet": "Dirichlet split",
+    "pathological": "pathological split",
+}
 
 
 def name_goal(records: Sequence[Record]) -> str:

@@ -9,6 +9,7 @@ from pathlib import Path
 from verify_rates._experiment.record import FULL_PASS, Experiment
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import counted, either, join_with_and
+from verify_rates.problems._data.shards import USUAL_PIECES
 from verify_rates.problems.base import Family
 from verify_rates.problems.families.quadratic import Quadratic
 from verify_rates.solvers._data_paths import without_options
@@ -31,12 +32,14 @@ SPLITS = {
     "iid": "at random (IID)",
     "label": "by label (non-IID)",
     "dirichlet": "by Dirichlet proportions (non-IID)",
+    "pathological": "by label in pieces (non-IID)",
+    "similarity": "partly at random and partly by label",
     "ordered": "into consecutive blocks",
     "client": "by client",
 }
 # The options of a problem that have their own words, or that only say how a file is read.
 WORDED_OPTIONS = {"n", "data", "batch", "standardise", "weights", "sha256", "zero_based", "held_out"}
-WORDED_FOR_TABLES = {"lam", "samples", "features", "shards", "alpha"}
+WORDED_FOR_TABLES = {"lam", "samples", "features", "shards", "alpha", "pieces", "similarity"}
 
 
 @dataclass(frozen=True)
@@ -102,6 +105,10 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
         yield f"{experiment.accumulate} accumulated batches"
     if getattr(problem, "shards", None) == "dirichlet":
         yield f"the Dirichlet parameter {vars(problem)['alpha']:g}"
+    if getattr(problem, "shards", None) == "pathological":
+        yield f"{counted(vars(problem)['pieces'] or USUAL_PIECES, 'piece')} a worker"
+    if getattr(problem, "shards", None) == "similarity":
+        yield f"a similarity of {100 * vars(problem)['similarity']:g} %"
     if getattr(problem, "standardise", False):
         yield "standardised features"
     if held_out := getattr(problem, "_held_out_in_words", ""):

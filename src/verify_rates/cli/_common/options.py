@@ -77,8 +77,9 @@ _DATA = click.option(
     metavar="FILE",
     multiple=True,
     callback=lambda context, option, given: list(given) if len(given) > 1 else next(iter(given), None),
-    help="A name such as digits, or a file: LIBSVM, CSV, Parquet, LEAF's JSON, .npy or .npz. For one file a client, "
-    "repeat it or give their folder. Columns are named as in 'visits.csv(label=Outcome, client=site)'.",
+    help="A name such as digits, or a file: LIBSVM, CSV, Parquet, LEAF's JSON, .npy or .npz; or a folder of IDX files, "
+    "as MNIST comes. For one file a client, repeat it or give their folder. Columns are named as in "
+    "'visits.csv(label=Outcome, client=site)'.",
 )
 _WEIGHTS = click.option(
     "--weights",

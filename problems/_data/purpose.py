@@ -1,0 +1,35 @@
+"""Whether data are read for training or for testing.  For test data, the training data have settled much."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+
+class Purpose(NamedTuple):
+    """What a reader knows beyond the data and their options.
+
+    Attributes
+    ----------
+    shares_source : training and test data come from one file or folder, so neither set counts as left out.
+    words, numbers : the columns of the training data that hold these, by their names in lower case.
+    has_header : False if the training data are a table without one.
+    """
+
+    is_test: bool = False
+    shares_source: bool = False
+    words: tuple[str, ...] = ()
+    numbers: tuple[str, ...] = ()
+    has_header: bool = True
+
+    def holds_words(self, column: str) -> bool | None:
+        """None if only the cells can tell."""
+        name = column.casefold()
+        return name in self.words if name in self.words or name in self.numbers else None
+
+    @property
+    def other_set(self) -> str:
+        """Why the other set of the same source is left out."""
+        return "training data" if self.is_test else "test data, which the option held_out reads"
+
+
+TRAINING = Purpose()
