@@ -82,13 +82,24 @@ def _strictly() -> Iterator[None]:
 
 def _check_about(fields: dict) -> None:
     """Refuse a theorem whose names are not plain.  The sentence of any other certificate puts such names in quotes."""
-    about = _keys(fields["about"], ("method", "hyper", "measure"), "about")
+    is_rewritten = isinstance(fields["about"], dict) and "rewritten" in fields["about"]
+    about = _keys(fields["about"], ("method", "hyper", "measure", *["rewritten"] * is_rewritten), "about")
+    _need(not is_rewritten or _is_rewrite(about["rewritten"]), "rewritten names a method, and top-k or rand-k's share")
     _need(isinstance(about["hyper"], dict), "it does not name its hyper-parameters")
     if "parameters" in fields:
         labels = (about["method"], about["measure"], *fields["about"]["hyper"])
         _need(
             all(re.fullmatch(LABEL, label) for label in labels), "a method, a measure and a parameter have plain names"
         )
+
+
+def _is_rewrite(field: object) -> bool:
+    """The field serves to trace the method again.  The proof is about the scripts, whatever it says."""
+    if not (isinstance(field, dict) and isinstance(field.get("of"), str)):
+        return False
+    if field.get("for") == "rand-k" and field.keys() == {"of", "for", "share"}:
+        return re.fullmatch(r"[1-9]\d{0,11}(/[1-9]\d{0,11})?", str(field["share"])) is not None
+    return field == {"of": field["of"], "for": "top-k"}
 
 
 def _agree(fields: dict, expected: Expected) -> None:

@@ -35,7 +35,7 @@ def needs_code(certificate: object) -> bool:
     named = [] if is_written else [str(about.get("measure")), *str(about.get("initial", "")).split(", ")]
     measures = {name.removeprefix(MINUS).removeprefix(FALL) for name in named}
     try:
-        get_method(method_named(str(about.get("method")), None))
+        get_method(method_named(about, None))
         for name in measures.difference(OTHER_MEASURES):
             get_measure(name)
     except UsageError:

@@ -29,6 +29,7 @@ from verify_rates.theory._lyapunov.rounds.rounding import DIGITS
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._lyapunov.rounds.shrunk_messages import method_named
 from verify_rates.theory._lyapunov.rounds.summed_round import summed_question
+from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.setting import Directed, Setting, Term
 from verify_rates.theory._symbolic.scripts.classes import has_outside_functions, objective_of, relations_of, terms_of
 from verify_rates.theory._symbolic.scripts.random_round import Name
@@ -74,7 +75,7 @@ def _question(certificate: Data, method: str | Method | None, measure: Measure |
     problem["functions"] = {certificate["problem"].get("name", "f"): problem["functions"], **others}
     if "objective" in stated:
         problem["objective"] = [list(cast(Data, problem["functions"]))[k] for k in stated["objective"]]
-    question = rate_question(method_named(about["method"], method), hyper, problem)
+    question = rate_question(method_named(about, method), hyper, problem)
     question = summed_question(question, cast(int, hyper["H"])) if "summed" in certificate else question
     return replace(question, measure=RESIDUAL) if is_residual else question
 
@@ -90,8 +91,13 @@ def _stated(scripted: ScriptedRound) -> Data:
     question = scripted.question
     hyper = {name: str(exact(value)) for name, value in question.hyper._asdict().items()}
     about = {"method": question.method.name, "hyper": hyper, "measure": question.statement["measure"]}
+    about |= _rewritten(question.method)
     potentials = {"potentials": _script(scripted.potentials)} if scripted.keeps_sums else {}
     return {"about": about, **_round(scripted), **potentials, **squares_of(scripted.method, scripted.names)}
+
+
+def _rewritten(method: Method) -> Data:
+    return {Key.REWRITTEN: method._rewrite.to_dict()} if method._rewrite else {}
 
 
 def _round(scripted: ScriptedRound) -> Data:

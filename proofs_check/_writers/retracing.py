@@ -24,10 +24,11 @@ class OtherMethod(Refused):
 
 
 def _named_as_in(made: Mapping[str, object], traced: Mapping[str, object]) -> dict:
-    """The fields that were traced again, without the hyper-parameters that came after the certificate was made."""
+    """The fields that were traced again, without the hyper-parameters and labels that are younger than the file."""
     about, earlier = (cast(dict, fields["about"]) for fields in (traced, made))
     later = set(_LATER_HYPERS.get(about["method"], ())).difference(earlier["hyper"])
     hyper = {name: value for name, value in about["hyper"].items() if name not in later}
+    about = {name: value for name, value in about.items() if name != "rewritten" or name in earlier}
     return {**traced, "about": about | {"hyper": hyper}}
 
 

@@ -214,9 +214,8 @@ def _traced(chart: Chart) -> Data:
         any_H = Chart(replace(own, parameters=(*own.parameters, H), values={**own.values, "H": H.symbol}))
         fields["steps"] = _in_parameters(any_H)([_rate_fields._script(one.script) for one in any_H.round.two_steps])
     named = chart.statement.question.statement
-    return {
-        "about": {"method": str(named["method"]), "hyper": fields.pop("hyper"), "measure": named["measure"]}
-    } | fields
+    about = {"method": str(named["method"]), "hyper": fields.pop("hyper"), "measure": named["measure"]}
+    return {"about": about | _rate_fields._rewritten(chart.statement.question.method)} | fields
 
 
 def _guesses(chart: Chart) -> Iterator[dict[str, int]]:
@@ -356,7 +355,7 @@ def statement_of(certificate: Data, method: str | Method | None, measure: Measur
         assumed["d"] = 1 if problem["d"] == "d" else int(problem["d"])
     if "n" in about["hyper"]:  # a theorem then has one worker
         assumed["n"] = 1
-    question = question_for(method_named(about["method"], method), assumed, values | {STEP_SIZE: limits[0]}, parameters)
+    question = question_for(method_named(about, method), assumed, values | {STEP_SIZE: limits[0]}, parameters)
     if "summed" in certificate:
         question, values["summed"] = question.assuming(summed=Fraction(1)), read(certificate["summed"][1])
     elif question.setting.consensus:

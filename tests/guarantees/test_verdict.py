@@ -6,6 +6,7 @@ from dataclasses import replace
 import numpy as np
 import pytest
 from click.testing import CliRunner
+from last_guard import leave_only_the_runs
 
 import verify_rates as vr
 from verify_rates._guarantees import bounded_errors, job, run_budget
@@ -52,7 +53,8 @@ def huber(name, **options):
 @pytest.mark.parametrize(
     ("method", "link"), [("ef_sgd", {"compressor": "topk:2"}), ("gossip_sgd", {"topology": "ring"})]
 )
-def test_a_run_without_draws_needs_no_fresh_seeds(method, link):
+def test_a_run_without_draws_needs_no_fresh_seeds(method, link, monkeypatch):
+    leave_only_the_runs(monkeypatch)
     e = vr.Experiment(
         method, huber(f"flat_far_out_{method}"), {"lr": 0.1}, steps=20, x0=np.full(3, 3e3), measure="distance", **link
     )

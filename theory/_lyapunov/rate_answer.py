@@ -36,7 +36,7 @@ from verify_rates.theory._lyapunov.rounds.directed_graphs import SHORT_STEPS
 from verify_rates.theory._lyapunov.rounds.round_question import statement_of as statement_of
 from verify_rates.theory._lyapunov.rounds.rounding import at_least
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._lyapunov.rounds.unchanged_entries import SUFFIX
+from verify_rates.theory._lyapunov.rounds.unchanged_entries import has_unchanged_entries
 from verify_rates.theory._symbolic.assumptions.of_operators import rows_of_norm, told_of
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.setting import Setting
@@ -134,7 +134,7 @@ def advice(bounds: Bounds) -> Advice:
     if (drift := bounds.quadratics.slowest_agreement) and (drift.grows or drift.grows_at_smaller_steps):
         return _advice_on_drift(drift, setting)
     if _masks_beside_a_compressor(bounds.round):
-        return Advice(OTHER_MASKS_ARE_ANY if bounds.round.method.name.endswith(SUFFIX) else MASKS_ARE_ANY)
+        return Advice(OTHER_MASKS_ARE_ANY if has_unchanged_entries(bounds.round.method) else MASKS_ARE_ANY)
     if bounds.round.operators:
         return _advice_on_operators(setting, bounds.round.operators)
     if setting.others and setting.noise_growth and setting.G2 is None:

@@ -251,6 +251,8 @@ def _statement(question: Question) -> PlainData:
         statement["apart"] = True
     if method.read:
         statement["read"] = method.read
+    if method._rewrite:
+        statement[Key.REWRITTEN] = method._rewrite.to_dict()
     return statement | told(setting)
 
 

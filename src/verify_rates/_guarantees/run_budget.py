@@ -1,8 +1,9 @@
 """The limits on runs that nobody has asked for.  They count work and read no clock, so that an answer repeats.
 
-``affordable_steps`` limits checked runs by the samples that they read.  It is generous, since a test of a user's claim
-or of a suspected excess should not end early.  All others must also fit ``within_budget``, which takes the engine's
-estimate of their whole work, with their messages and their records.  That estimate also gives ``longest_tuned_run``.
+``affordable_steps`` limits checked runs by the samples that they read.  It is generous, since a test of a user's claim,
+of a user's constants or of a suspected excess should not end early.  All others must also fit ``within_budget``, which
+takes the engine's estimate of their whole work, with their messages and their records.  That estimate also gives
+``longest_tuned_run``.
 """
 
 from __future__ import annotations
@@ -15,13 +16,17 @@ from typing import NamedTuple, cast
 import numpy as np
 
 from verify_rates._experiment.runs import setup_of
+from verify_rates._guarantees.assumptions import _compressors_of
 from verify_rates._guarantees.bounded_errors import COARSE_RECORDS, is_mean, record_spacing
 from verify_rates.problems.base import Family
 from verify_rates.solvers._engine.engine_choice import expected_seconds
-from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS, RECORDS_OF_A_MODEL, Delays, make_plan
+from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tensors import shapes_of
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.measures import function_gap
+from verify_rates.solvers.method import at
 from verify_rates.theory._lyapunov.rate_result import Rate
 
 MAX_WORK = 6e10  # entries of dense samples that the runs read
@@ -55,6 +60,21 @@ def affordable_steps(like: History, *, every_step: bool) -> int:
     if samples is not None and hasattr(samples, "nnz") and samples.shape[1] == problem.d:
         work = min(work, SPARSE_ENTRY * (rows * samples.nnz / all_rows + problem.n * problem.d))
     return int(MAX_WORK / (work + (COMPILED_STEP if _is_compiled(like) else INTERPRETED_STEP)))
+
+
+def rests_on_declarations(setup: Setup) -> bool:
+    """Return whether a bound takes a user's word for a problem, a term, a compressor or an operator.
+
+    Spot checks can miss a wrong constant, such as the mu of one flat direction.  The runs are then the last guard.
+    """
+    problem = setup.problem
+    terms = (term for of_workers in getattr(problem, "terms", {}).values() for term in of_workers)
+    words = every_word(setup.method, at(setup.method.hypers(**setup.hyper), 0))
+    return (
+        any(map(is_own, [problem, getattr(problem, "base", None), *_compressors_of(setup)]))
+        or any(term.own for term in terms)
+        or ("operate" in words and not setup.method.program.ours)
+    )
 
 
 def longest_tuned_run(trial: History) -> int:

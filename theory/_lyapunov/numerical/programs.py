@@ -153,7 +153,9 @@ class Round:
         statement |= {Key.STEPS_PER_ROUND: question.steps, Key.WARM_UP_ROUNDS: self.reached.rounds}
         if "chance" in check_kinds(question.method, question.hyper):
             statement["coins"] = True
-        statement |= {key: whole[key] for key in ("read", "block_L", Key.RANDOM_COMPRESSOR) if key in whole}
+        statement |= {
+            key: whole[key] for key in ("read", Key.REWRITTEN, "block_L", Key.RANDOM_COMPRESSOR) if key in whole
+        }
         if self.ahead:
             statement["ahead"] = self.ahead
         statement |= told_of_calls(question)

@@ -1,14 +1,17 @@
-"""A method whose compressed vectors are multiplied by k/d.  Its name holds that share, so a certificate can name it."""
+"""A method whose compressed vectors are multiplied by k/d.  A certificate states that share."""
 
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from fractions import Fraction
+from typing import cast
 
-from verify_rates.solvers.method import Method, get_method
+from verify_rates.solvers.method import REGISTRY, Method, _Rewrite, get_method
 from verify_rates.solvers.words import World
 from verify_rates.theory._lyapunov.rounds.unchanged_entries import SUFFIX, with_unchanged_entries
+from verify_rates.theory._symbolic.assumptions.record import Key
 
 NAME = re.compile(r"(.+)_with_randk_([1-9]\d{0,11})_of_([1-9]\d{0,11})")
 
@@ -36,18 +39,24 @@ def shrunk(method: Method, share: Fraction) -> Method:
         title="",  # a theorem must not name the original
         step=lambda s, w, h, t: method.step(s, _Shrunk(w, share), h, t),
         read=f"{method.read} {meaning}".strip(),
+        _rewrite=_Rewrite(method.name, share),
     )
 
 
-def is_rewritten(name: str) -> bool:
-    """Return whether this is the name of a method that a proof has rewritten for rand-k or top-k."""
-    return bool(NAME.fullmatch(name)) or name.endswith(SUFFIX)
-
-
-def method_named(name: str, given: str | Method | None) -> str | Method:
-    """Return the method that a certificate names.  A user who gives their own need not rewrite it."""
-    if not is_rewritten(name) or (given and get_method(given).name == name):
+def method_named(about: Mapping[str, object], given: str | Method | None) -> str | Method:
+    """Return the method that a certificate is about.  A user who gives their own need not rewrite it."""
+    name = str(about.get("method"))
+    rewritten = cast("Mapping[str, str] | None", about.get(Key.REWRITTEN)) or _as_earlier_releases_named_it(name)
+    if rewritten is None or (given and get_method(given).name == name):
         return given or name
-    if (parts := NAME.fullmatch(name)) is None:
-        return with_unchanged_entries(get_method(given or name.removesuffix(SUFFIX)))
-    return shrunk(get_method(given or parts[1]), Fraction(int(parts[2]), int(parts[3])))
+    original = get_method(given or rewritten["of"])
+    return shrunk(original, Fraction(rewritten["share"])) if "share" in rewritten else with_unchanged_entries(original)
+
+
+def _as_earlier_releases_named_it(name: str) -> dict[str, str] | None:
+    """Certificates before 1.10 lack the field.  A method that really has such a name is not rewritten."""
+    if name in REGISTRY:
+        return None
+    if parts := NAME.fullmatch(name):
+        return {"of": parts[1], "share": f"{parts[2]}/{parts[3]}"}
+    return {"of": name.removesuffix(SUFFIX)} if name.endswith(SUFFIX) else None

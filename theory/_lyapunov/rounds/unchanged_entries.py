@@ -1,4 +1,4 @@
-"""A method that clears the sent entries, written as error feedback.  Its name says so, also in a certificate.
+"""A method that clears the sent entries, written as error feedback.  Its certificate says so.
 
 Lemma: ``outside(C(v), v) = v - C(v)`` if and only if every entry of C(v) is 0 or that of v.  Where C(v) is 0, both
 sides are v's entry.  Elsewhere the left side is 0, and the right one is 0 just if the entry was sent unchanged.
@@ -15,7 +15,7 @@ from dataclasses import dataclass, field, replace
 
 from verify_rates.solvers._tracing.graph import Graph, Hyper
 from verify_rates.solvers._tracing.time_dependence import clock_of
-from verify_rates.solvers.method import Method, at
+from verify_rates.solvers.method import Method, _Rewrite, at
 from verify_rates.solvers.words import World
 from verify_rates.theory._symbolic.vectors.algebra import Vec
 
@@ -53,7 +53,12 @@ def with_unchanged_entries(method: Method) -> Method:
         title="",  # a theorem must not name the original
         step=lambda s, w, h, t: method.step(s, _Subtracting(w), h, t),
         read=f"{method.read} {meaning}".strip(),
+        _rewrite=_Rewrite(method.name),
     )
+
+
+def has_unchanged_entries(method: Method) -> bool:
+    return method._rewrite is not None and method._rewrite.share is None
 
 
 def clears_sent_entries(method: Method, hyper: Hyper) -> bool:

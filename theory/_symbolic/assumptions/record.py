@@ -32,6 +32,7 @@ class Key:
     STALE: Final = "stale"
     BOUNDS_X: Final = "bounds x"
     RANDOM_COMPRESSOR: Final = "random_compressor"
+    REWRITTEN: Final = "rewritten"
 
 
 class Draw(enum.StrEnum):

@@ -10,11 +10,14 @@ from verify_rates._experiment.runs import setup_of
 from verify_rates._guarantees.assumptions import Unmet, class_of
 from verify_rates._guarantees.bounded_errors import errors_of, from_first_round, skips_start, stride_of_mean
 from verify_rates._guarantees.claim_bounds import claimed_bounds, name_bound
+from verify_rates._guarantees.premises.gate import require_true_letters
 from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.verdict import BoundOnRuns, Finding, Verdict, decisive
 from verify_rates._support.lazy_imports import later
 from verify_rates.checks._base.mean_of_rounds import stride_of
+from verify_rates.checks._by_runs.runs import constants_of, letters_of_start
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.history import Setup
 from verify_rates.theory._lyapunov.answers import Status
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.rate_result import Rate
@@ -49,6 +52,7 @@ def with_claim(answer: Guarantee, claim: Claim) -> Guarantee:
         finding = decisive([Finding(Verdict.INCONCLUSIVE, f"The {note}."), *failures])
         return replace(answer, notes=(*answer.notes, f"the {note}"), _finding=finding)
 
+    _require_true_letters(claim, setup)
     name, caveats = claim.id + (" (known to be false)" if claim.expect == "fails" else ""), []
     if claim.take == "best":
         caveats.append(
@@ -69,6 +73,13 @@ def with_claim(answer: Guarantee, claim: Claim) -> Guarantee:
     answer = replace(answer, claim=name, claimed=bounds[np.isin(steps, answer.steps)])
     answer = replace(answer, _tested_claim=None if caveats or finding.verdict is Verdict.CONTRADICTED else claim)
     return replace(answer, notes=(*answer.notes, *caveats), _finding=decisive([finding, *failures]))
+
+
+def _require_true_letters(claim: Claim, setup: Setup) -> None:
+    """A wrong constant must neither pass a claim nor be blamed on it."""
+    letters = constants_of(claim, setup.problem, setup.compressor, setup.topology)
+    letters |= letters_of_start(setup.problem, setup.x0)
+    require_true_letters(letters, setup, per_worker=claim.setting.per_worker)
 
 
 def _with_claimed_errors(unbounded: Guarantee, claim: Claim) -> Guarantee:

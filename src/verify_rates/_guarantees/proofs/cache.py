@@ -2,7 +2,8 @@
 
 A search sees a problem only through a few constants.  These make the key, so a user's problem is served too, and its
 spot checks run in every call.  Only whole searches are kept: single solves would change how a search spends its work.
-The independent checker must accept each bound from the disk again.
+The independent checker must accept each bound from the disk again.  Kept or not, every bound must then pass the tests
+of ``premises``, which see the experiment itself.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from dataclasses import replace
 from typing import TypeVar, cast
 
 from verify_rates._guarantees.assumptions import ClassOfRun, _compressors_of
+from verify_rates._guarantees.premises.gate import require_fit
 from verify_rates.solvers._caching.copies import _ResultPacker, _SharingReader
 from verify_rates.solvers._caching.result_cache import Kept, folder
 from verify_rates.solvers._caching.setup_cache import store_of
@@ -32,7 +34,16 @@ _latest: dict[object, object] = {}
 
 
 def search_once(setup: Setup, of_run: ClassOfRun, question: object, search: Callable[[], Found]) -> Found:
-    """Return what the search finds.  ``question`` is plain data with all that steers it, beside the run's class."""
+    """Return what the search finds; Refuted if it is not about this experiment.
+
+    ``question`` is plain data with all that steers the search, beside the run's class.
+    """
+    found = _recall_or_search(setup, of_run, question, search)
+    require_fit(_bounds_in(found), setup)
+    return found
+
+
+def _recall_or_search(setup: Setup, of_run: ClassOfRun, question: object, search: Callable[[], Found]) -> Found:
     method = setup.method
     store = store_of(TOPIC, method, method.hypers(**setup.hyper), None, [question, *_facts(setup, of_run)])
     if not store.stamp:

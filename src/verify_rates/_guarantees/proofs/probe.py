@@ -14,6 +14,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from verify_rates._experiment.runs import setup_of
+from verify_rates._guarantees.assumptions import Refuted
 from verify_rates._guarantees.bounded_errors import resolution
 from verify_rates._support.progress import shown
 from verify_rates.errors import UsageError
@@ -42,6 +43,9 @@ class Probe:
             with shown("guarantee"):
                 setup_of(history)._require_unchanged()
                 rate = self.search(self.rough, setup_of(history))
+        except Refuted as fault:
+            logging.getLogger("verify_rates").warning("warning: the bound is not refined, since %s.", fault)
+            return {}
         except UsageError:
             logging.getLogger("verify_rates").warning(STAYS_ROUGH)
             return {}

@@ -23,7 +23,6 @@ from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method, _NameOf, get_method
 from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
-from verify_rates.theory._lyapunov.rounds.shrunk_messages import is_rewritten
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
 from verify_rates.theory._time_complexity.law import ROUNDS, Law, renamed
 from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
@@ -113,7 +112,7 @@ def claim_of_law(law: Law, method: Method) -> Claim:
 
 def claim_of_theorem(theorem: Theorem, method: Method) -> Claim:
     """Restate a theorem for constant steps as a claim about this method.  Unsupported if an assumption is lost."""
-    if is_rewritten(method.name):
+    if method._rewrite:
         raise Unsupported(
             f"a claim from a theorem on {method.name}, which a proof has rewritten for its compressor; "
             "leave the claim out, and the runs are checked against the bound of that method"

@@ -1,0 +1,7 @@
+"""The runs are the last guard against a wrong constant.  A test of them must get past the earlier ones."""
+
+from verify_rates._guarantees.premises import gate
+
+
+def leave_only_the_runs(monkeypatch):
+    monkeypatch.setattr(gate, "require_no_fault", lambda faults: None)
