@@ -1,90 +1,96 @@
-"""The share of labels that a PyTorch model gets right in one pass.
+"""The share of held-out labels that a PyTorch model gets right.
 
-A cross entropy has the scores and the labels as the user means them: shifted, flattened, and with padding marked.  So
-its arguments are read if the pass calls exactly one.  Otherwise the module's outputs are held against the targets.
+The right answers do not depend on the weights.  So they are read once, and a measurement only runs the module.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping, Sequence
-from typing import NamedTuple, cast
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.problems._torch.nested_tensors import tensors_in
+from verify_rates.problems._torch.answer_key import NO_CLASSES, UNCOUNTED, Key, as_one_hot, cannot_tell, read_key
+from verify_rates.problems._torch.data import Samples
+from verify_rates.problems._torch.model import Model
+from verify_rates.problems._torch.probes import Pass, Prober, floats_in
+from verify_rates.problems._torch.trial import warn
 
 with later():
     import torch
 
-THRESHOLDS = {"binary_cross_entropy": 0.5, "binary_cross_entropy_with_logits": 0.0}
-OF_CLASSES = ("cross_entropy", "nll_loss")
-NO_CLASSIFIER = (
-    "an accuracy needs a score for each class and whole numbers as labels, or a binary cross entropy with the labels "
-    "0 and 1; for a regression, measure held_out_loss."
-)
+
+class Sheet(NamedTuple):
+    """One pass over held-out samples, with the weight of each of its labels."""
+
+    rows: np.ndarray
+    seed: int
+    weight: float
+    key: Key
 
 
-class Tally(NamedTuple):
-    """``right`` is NaN if the scores have overflowed."""
+def read_sheets(model: Model, samples: Samples) -> list[Sheet]:
+    """Find the right answers of all passes, or refuse.  It needs a session, and loads the first weights."""
+    model.load(model.start)
+    model.set_mode(dropout=False, batch_statistics=False)
+    sheets: list[Sheet] = []
+    for seed, (rows, weight) in enumerate(model.passes_over(samples)):
+        enough = model.enough(rows)
+        prober = Prober(Pass(model, samples, enough, seed))
+        if (key := read_key(prober)) is None:
+            continue
+        if not sheets and not ((again := read_key(prober, seed=1)) and again.agrees_with(key)):
+            raise cannot_tell("its loss chooses the labels that count by the scores")
+        sheets.append(Sheet(enough, seed, weight * len(rows) / len(enough), key))
 
-    right: float
-    labels: int
-
-
-class CrossEntropies:
-    """Notes the calls of cross entropies in a pass."""
-
-    def __init__(self) -> None:
-        self.calls: list[tuple[str, torch.Tensor, torch.Tensor, object]] = []
-
-    def __call__(self, function: object, args: Sequence[object], named: Mapping[str, object], result: object) -> None:
-        name = getattr(function, "__name__", "")
-        if name in (*OF_CLASSES, *THRESHOLDS) and len(args) >= 2:
-            scores, labels = cast("Sequence[torch.Tensor]", args[:2])
-            self.calls.append((name, scores, labels, named.get("ignore_index")))
-
-    def tally(self, outputs: object, targets: object) -> Tally:
-        """Count the labels of the pass that had these outputs and targets."""
-        if len(self.calls) != 1:
-            return _by_shapes(_scores_in(outputs), targets)
-        name, scores, labels, ignored = self.calls[0]
-        if name in THRESHOLDS:
-            if not _has_only(labels, 0, 1):
-                raise UsageError(NO_CLASSIFIER)
-            return _tally(scores, (scores > THRESHOLDS[name]) == (labels == 1))
-        axis = min(1, scores.ndim - 1)
-        if labels.is_floating_point():  # a probability for each class
-            return _tally(scores, scores.argmax(axis) == labels.argmax(axis))
-        return _tally(scores, (scores.argmax(axis) == labels)[labels != ignored])
+    if len({(sheet.key.place, sheet.key.axis is None) for sheet in sheets}) != 1:
+        raise cannot_tell(NO_CLASSES)
+    if sheets[0].key.place is None:
+        warn("the module returns no scores of classes, so the accuracy is that of the scores in its cross entropy.")
+    return sheets if sheets[0].key.axis is not None else _settle_decisions(sheets)
 
 
-def _scores_in(outputs: object) -> object:
-    named = outputs.get("logits") if isinstance(outputs, Mapping) else getattr(outputs, "logits", None)
-    return next((tensor for tensor in tensors_in(outputs) if tensor.ndim), None) if named is None else named
+def _settle_decisions(sheets: list[Sheet]) -> list[Sheet]:
+    """Only all passes together show whether the labels are one-hot, and which threshold holds."""
+    keys = as_one_hot([sheet.key for sheet in sheets])
+    if keys is None:
+        thresholds = {sheet.key.threshold for sheet in sheets} - {None}
+        if len(thresholds) != 1:
+            raise cannot_tell("its loss does not show whether the outputs are logits or probabilities")
+        if sheets[0].key.labels.numel() > len(sheets[0].rows):
+            warn("each sample has several labels of 0 or 1, and the accuracy counts each of them, also the zeros.")
+        threshold = thresholds.pop()
+        keys = [sheet.key._replace(threshold=threshold) for sheet in sheets]
+    return [sheet._replace(key=key) for sheet, key in zip(sheets, keys, strict=True)]
 
 
-def _by_shapes(scores: object, labels: object) -> Tally:
-    if not (isinstance(scores, torch.Tensor) and isinstance(labels, torch.Tensor)):
-        raise UsageError(NO_CLASSIFIER)
-    if scores.numel() == labels.numel():
-        if _has_only(labels, -1, 1):
-            return _tally(scores, (scores.ravel() > 0) == (labels.ravel() == 1))
-        is_one_hot = labels.ndim == 2 and labels.shape[1] > 1 and _has_only(labels, 0, 1) and (labels.sum(1) == 1).all()
-        if is_one_hot and scores.shape == labels.shape:
-            return _tally(scores, scores.argmax(1) == labels.argmax(1))
-    elif not labels.is_floating_point() and scores.ndim == labels.ndim + 1:
-        for axis in (scores.ndim - 1, 1):
-            if (guesses := scores.argmax(axis)).shape == labels.shape:
-                return _tally(scores, (guesses == labels)[labels >= 0])  # a negative label marks padding
-    raise UsageError(NO_CLASSIFIER)
+def measure_accuracy(model: Model, samples: Samples, sheets: Sequence[Sheet]) -> float:
+    """Return it for the loaded weights, in the present mode.  It is NaN if the scores have overflowed."""
+    right = total = 0.0
+    for rows, seed, weight, key in sheets:
+        with torch.no_grad():
+            scores = _scores_of(Pass(model, samples, rows, seed), key)
+        if scores is None or scores.isnan().any() or scores.isposinf().any():  # -inf may mask a class
+            return math.nan
+        guesses = scores > (key.threshold or 0) if key.axis is None else (key.sign * scores).argmax(key.axis)
+        if guesses.shape != key.labels.shape:
+            raise cannot_tell("the shape of its scores changes with the weights")
+        right += weight * int((guesses == key.labels).sum())
+        total += weight * int((key.labels != UNCOUNTED).sum())
+    return right / total
 
 
-def _has_only(labels: torch.Tensor, first: int, second: int) -> bool:
-    labels = labels.float()
-    return bool(((labels == first) | (labels == second)).all())
-
-
-def _tally(scores: torch.Tensor, is_right: torch.Tensor) -> Tally:
-    has_overflowed = bool(scores.isnan().any() or scores.isposinf().any())  # -inf may mask a class
-    return Tally(math.nan if has_overflowed else int(is_right.sum()), is_right.numel())
+def _scores_of(one: Pass, key: Key) -> torch.Tensor | None:
+    """Return None if a loss refuses weights that have overflowed, as BCELoss does."""
+    call = one.take()
+    try:
+        if key.place is None:
+            return one.listen(call).entropies[0].scores
+        return dict(floats_in(one.forward(call)))[key.place]
+    except UsageError:
+        if all(weight.isfinite().all() for weight in one.model.weights):
+            raise
+        return None

@@ -7,11 +7,13 @@ The first one on which the module runs is taken, and numbers keep their format u
 from __future__ import annotations
 
 import inspect
+import math
 from collections.abc import Iterator, Mapping
 from typing import Literal, NamedTuple
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
+from verify_rates.problems._data.idx import WHITE
 from verify_rates.problems._torch.nested_tensors import mapped, tensors_in
 
 with later():
@@ -40,6 +42,7 @@ class Form(NamedTuple):
     left_out : the entries of a dict that nobody gets.
     labels_as : the argument of the module that gets the targets, if one does.
     input_format, target_format : to which floats are converted; None if they stay as they are.
+    image_shape : in which the module gets an image of bytes, divided by 255.  Empty for any other input.
     """
 
     passing: Literal["spread", "whole", "value"] = "spread"
@@ -47,9 +50,12 @@ class Form(NamedTuple):
     labels_as: str = ""
     input_format: torch.dtype | None = None
     target_format: torch.dtype | None = None
+    image_shape: tuple[int, ...] = ()
 
     def call(self, name: str, batch: object, device: torch.device) -> Call:
         inputs, targets = inputs_and_targets(name, batch)
+        if self.image_shape:
+            inputs = [_as_image(pixels, self.image_shape) for pixels in tensors_in(inputs)]
         inputs = [_moved(part, device, self.input_format) for part in inputs]
         targets = _moved(targets, device, self.target_format)
         named: dict[str, object] = {}
@@ -67,6 +73,10 @@ class Form(NamedTuple):
         elif self.labels_as:
             named[self.labels_as] = targets
         return Call(inputs, named, targets)
+
+
+def _as_image(pixels: torch.Tensor, shape: tuple[int, ...]) -> torch.Tensor:
+    return pixels.reshape(len(pixels), *shape).float().div_(WHITE)
 
 
 def _moved(nest: object, device: torch.device, dtype: torch.dtype | None) -> object:
@@ -90,6 +100,15 @@ def inputs_and_targets(name: str, batch: object) -> tuple[list[object], object]:
         raise UsageError(f"every item of {name} must be a pair (input, target), or a dict with the entry labels.")
     label = _label_in(batch)
     return [{key: part for key, part in batch.items() if key != label}], batch.get(label)
+
+
+def forms_of_images(name: str, batch: object, module: nn.Module, has_loss: bool) -> Iterator[Form]:
+    """Images of bytes have one channel, as torchvision gives them, or else are flat, or have no axis for it."""
+    pixels, labels = tensors_in(batch)
+    size = tuple(pixels.shape[1:])
+    for shape in dict.fromkeys([(1, *size), (math.prod(size),), size]):
+        forms = forms_of(name, [_as_image(pixels, shape), labels], module, has_loss)
+        yield from (form._replace(image_shape=shape) for form in forms)
 
 
 def forms_of(name: str, batch: object, module: nn.Module, has_loss: bool) -> Iterator[Form]:

@@ -29,7 +29,10 @@ class Samples:
     form : how the module and the loss take a batch of them.
     """
 
+    has_pixels = False
+
     def __init__(self, source: Source) -> None:
+        self.has_pixels = source.has_pixels
         self.name = source.name
         self.size = source.size
         self.chances = source.chances
@@ -93,7 +96,7 @@ class Samples:
     def _require_finite(self, batch: object, rows: np.ndarray) -> None:
         """An input may be infinite, as an attention mask is."""
         inputs, targets = inputs_and_targets(self.name, batch)
-        faults = [("input", "NaN", tensor.isnan()) for tensor in tensors_in(inputs)]
+        faults = [("input", "NaN", tensor.isnan()) for tensor in tensors_in(inputs) if tensor.dtype != torch.uint8]
         faults += [("label", "NaN or infinite", ~tensor.isfinite()) for tensor in tensors_in(targets)]
         for part, what, is_bad in faults:
             if is_bad.any():
@@ -102,12 +105,18 @@ class Samples:
                 raise UsageError(f"the {part} of {which} of {self.name} is {what}; fill it or drop the sample.")
 
 
-def _columns(source: Source) -> object:
+def without_subsets(source: Source) -> tuple[object, np.ndarray | None]:
+    """Return the data set behind all of PyTorch's ``Subset``, and the places in it; None for all."""
     items: object = source.items
     places = source.places
     while type(items) is data.Subset:
         indices = np.asarray(items.indices, np.int64)
         items, places = items.dataset, indices if places is None else indices[places]
+    return items, places
+
+
+def _columns(source: Source) -> object:
+    items, places = without_subsets(source)
     if source.collate is not None or not (isinstance(items, Columns) or type(items) is data.TensorDataset):
         return None
     if any(column.layout != torch.strided for column in tensors_in(items.tensors)):

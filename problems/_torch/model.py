@@ -16,7 +16,6 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.problems._torch.accuracy import CrossEntropies, Tally
 from verify_rates.problems._torch.backward import may_hide_weights, run_backward
 from verify_rates.problems._torch.batch_formats import Call
 from verify_rates.problems._torch.call_recorder import Divisors, watched
@@ -173,7 +172,7 @@ class Model:
         is_refused = is_left_over and any(hasattr(layer, "track_running_stats") for layer in self.module.modules())
         return np.repeat(rows, 2) if is_refused else rows
 
-    def _passes_over(self, samples: Samples) -> list[tuple[np.ndarray, float]]:
+    def passes_over(self, samples: Samples) -> list[tuple[np.ndarray, float]]:
         """The rows of each pass over all samples, with the weight of one row."""
         mixes_rows = any(layer.training for layer in self.norms)
         may_regroup = self.passes.is_separable and not mixes_rows
@@ -182,7 +181,7 @@ class Model:
 
     def _weighted_losses(self, samples: Samples) -> Iterator[tuple[torch.Tensor, float]]:
         """The loss of each pass over the samples, with its weight in their mean."""
-        for seed, (rows, weight) in enumerate(self._passes_over(samples)):
+        for seed, (rows, weight) in enumerate(self.passes_over(samples)):
             enough = self.enough(rows)
             divisors = Divisors()
             loss = self.loss_of(samples, enough, seed, divisors if self.passes.is_separable else None)
@@ -212,35 +211,10 @@ class Model:
 
     def held_out_loss(self, samples: Samples, clients: Sequence[Samples], weights: np.ndarray) -> float:
         """The mean loss in evaluation mode.  The clients' weights have the mean 1."""
-        self._evaluate(clients, weights)
+        self.enter_evaluation(clients, weights)
         return self._mean_loss(samples)
 
-    def held_out_accuracy(self, samples: Samples, clients: Sequence[Samples], weights: np.ndarray) -> float:
-        """The share of right answers in evaluation mode.  Each token of a sequence counts, unless it is ignored."""
-        self._evaluate(clients, weights)
-        right = labels = 0.0
-        for seed, (rows, weight) in enumerate(self._passes_over(samples)):
-            enough = self.enough(rows)
-            with torch.no_grad():
-                tally = self._tally(samples, enough, seed)
-            right += weight * tally.right * len(rows) / len(enough)
-            labels += weight * tally.labels * len(rows) / len(enough)
-        return right / labels if labels else math.nan
-
-    def _tally(self, samples: Samples, rows: np.ndarray, seed: int) -> Tally:
-        call, heard = samples.form.call(samples.name, self.take(samples, rows, seed), self.device), CrossEntropies()
-        with watched(heard if self.loss is None else None):
-            outputs = called(f"the module, on {samples.name},", self.module, *call.inputs, **call.named)
-        try:
-            with watched(heard):
-                loss_in(samples.name, self.loss, outputs, call)
-        except UsageError:
-            if self._has_overflowed(outputs):
-                return Tally(math.nan, len(rows))
-            raise
-        return heard.tally(outputs, call.targets)
-
-    def _evaluate(self, clients: Sequence[Samples], weights: np.ndarray) -> None:
+    def enter_evaluation(self, clients: Sequence[Samples], weights: np.ndarray) -> None:
         """Enter evaluation mode, with the running statistics of the present weights."""
         if self.norms:
             with torch.no_grad():

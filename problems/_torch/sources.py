@@ -12,6 +12,7 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
+from verify_rates.problems._data.files import NoSamples
 from verify_rates.problems._torch.nested_tensors import is_array, leaves, mapped, tensors_in
 from verify_rates.problems._torch.random_state import python_put_back, seed_python, seed_torch, torch_put_back
 from verify_rates.solvers._user_errors import called
@@ -46,6 +47,7 @@ class Source(NamedTuple):
     places: np.ndarray | None = None  # (m,) the items that a sampler picks; None for all
     chances: np.ndarray | None = None  # (m,) with which a sampler draws them; None if they are equal
     batch: int | None = None  # of its DataLoader
+    has_pixels: bool = False  # its inputs are the bytes of an IDX file
 
     @property
     def size(self) -> int:
@@ -70,7 +72,7 @@ def source_of(name: str, given: object, collate: Collate | None) -> Source:
     else:
         source = Source(name, _items(name, given, collate), collate)
     if not source.size:
-        raise UsageError(f"{name} has no samples; leave it out.")
+        raise NoSamples(f"{name} has no samples; leave it out.")
     return source
 
 

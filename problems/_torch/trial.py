@@ -11,7 +11,7 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._torch.backward import leaves_of
-from verify_rates.problems._torch.batch_formats import Form, forms_of
+from verify_rates.problems._torch.batch_formats import Form, forms_of, forms_of_images
 from verify_rates.problems._torch.call_recorder import Divisors, Memory, watched
 from verify_rates.problems._torch.copies import trained_weights
 from verify_rates.problems._torch.data import Samples
@@ -114,7 +114,7 @@ def _fit_forms(model: Model, everyone: Sequence[Samples]) -> None:
     found: dict[str, Form] = {}
     for samples in everyone:
         batch = model.take(samples, _rows(samples, model.batch), 0)
-        look = repr(_look(batch))
+        look = repr((_look(batch), samples.has_pixels))
         if look not in found:
             found[look] = _fitting_form(model, samples, batch)
         samples.form = found[look]
@@ -141,14 +141,16 @@ def _look(batch: object) -> object:
 def _fitting_form(model: Model, samples: Samples, batch: object) -> Form:
     """If none fits, the refusal is that of the likeliest one, with all numbers in the module's format."""
     refusals: list[UsageError] = []
-    for form in forms_of(samples.name, batch, model.module, model.loss is not None):
+    list_forms = forms_of_images if samples.has_pixels else forms_of
+    for form in list_forms(samples.name, batch, model.module, model.loss is not None):
         samples.form = form
         try:
             _gradient(model, samples)
         except UsageError as refusal:
+            layout = form._replace(input_format=None, target_format=None)
             if not refusals:
-                likeliest = form[:3]
-            if form[:3] == likeliest:
+                likeliest = layout
+            if layout == likeliest:
                 refusals.append(refusal)
         else:
             return form

@@ -165,3 +165,32 @@ def test_an_experiment_varies_the_options_of_a_split():
     assert "2 for each" in e.replace(shards="pathological").problem.data_read
     with pytest.warns(UserWarning, match="pieces of softmax has no effect without shards=pathological"):
         vr.Experiment("gd", "softmax(shards=label, pieces=3)")
+
+
+# --- PyTorch ---
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("kind", ["flat", "convolution", "float64"])
+def test_a_pytorch_model_trains_on_the_files_as_on_their_tensors(tmp_path, kind):
+    torch = pytest.importorskip("torch")
+    nn, shape = torch.nn, (1, 4, 3) if kind == "convolution" else (12,)
+    module = nn.Sequential(nn.Conv2d(1, 4, (4, 3)), nn.Flatten()) if kind == "convolution" else nn.Linear(12, 4)
+    module = module.double() if kind == "float64" else module
+    X, y = torch.tensor(IMAGES).view(-1, *shape) / 255, torch.tensor(LABELS).long()
+    clients = [(X[rows], y[rows]) for rows in shard(LABELS[TRAINING], 6, "pathological")]
+    loss, split = nn.CrossEntropyLoss(), {"n": 6, "shards": "pathological"}
+    problems = [
+        vr.torch_problem(module, loss, clients, batch=4, held_out=(X[TEST], y[TEST])),
+        vr.torch_problem(module, loss, write(tmp_path), batch=4, held_out=tmp_path, **split),
+        vr.torch_problem(module, loss, (X[TRAINING], y[TRAINING]), batch=4, held_out=str(tmp_path), **split),
+    ]
+    measures = ["loss", "held_out_loss", "held_out_accuracy"]
+    plain, *others = (vr.simulate("local_sgd(H=2, lr=0.5)", one, steps=4, measures=measures) for one in problems)
+    for runs in others:
+        assert all(np.array_equal(runs.values[name], plain.values[name]) for name in measures)
+    assert problems[1].clients[0].columns[0].dtype is torch.uint8 and problems[1].model.passes.stacks
+    with pytest.raises(UsageError, match="leave them out beside a list of clients"):
+        vr.torch_problem(module, loss, clients, **split)
+    with pytest.raises(UsageError, match="no folder of IDX files"):
+        vr.torch_problem(module, loss, tmp_path / "missing")
