@@ -45,7 +45,7 @@ def test_the_last_value_leads_every_output(sweep):
     for output in (sweep, sweep._repr_html_(), sweep.latex()):
         assert all(f"{100 * value:.1f}" in words(output) for value in frame[f"last_{ACCURACY}"])
     for caption in (sweep.caption("H", setup=False), sweep.caption(of="latex")):
-        assert caption.startswith("The held-out accuracy and loss of the last iterate, after 20 steps.")
+        assert caption.startswith("The held-out accuracy and the training loss of the last iterate, after 20 steps.")
     captions = [sweep.caption(of=of) for of in ("plot", "plot_errors", "latex", "setup")]
     assert not any(re.search(r"\bnan\b|initial", text) for text in (str(sweep), sweep.details(), *captions))
 

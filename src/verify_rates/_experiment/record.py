@@ -108,7 +108,7 @@ class Experiment(views._Experiment, Packed):
     workers : their number, for a built-in problem.
     data : the samples of a problem that is given as a text.  Without a problem, it is logistic regression on them.
     accumulate : the batches in each gradient, which multiply its time.  "full" is one pass over all samples.
-    steps, seeds : ``guarantee`` chooses missing steps.  There is one seed, or 8 if it chooses a setting of random runs.
+    steps, seeds : ``guarantee`` chooses missing steps, and several seeds where they are cheap.  ``simulate`` takes one.
     seed, every, until, engine, dtype : as for :func:`verify_rates.simulate`.
     network : a dict of ``latency``, ``bandwidth``, ``compute``, ``size`` and the other options of a network, with the
         defaults of :func:`verify_rates.compare`.  Without one, nothing is timed.

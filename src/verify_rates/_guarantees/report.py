@@ -12,6 +12,7 @@ from verify_rates._experiment.runs import is_random, run
 from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.compared_errors import of_accuracy
+from verify_rates._guarantees.given_rates import SINGLE_RUN, find_spread
 from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.timing import STAYS, Timing
 from verify_rates._guarantees.verdict import Verdict
@@ -62,6 +63,7 @@ def opening(answer: Guarantee) -> list[str]:
     lines = [answer._finding.headline, *_on_accuracy(answer)]
     if not rises(leading.measure):
         lines.append(f"{leading.goal()}: {leading.in_words}.")
+        lines += [] if of_accuracy(answer) else _on_spread(leading)
     if answer._leading is not answer:
         lines.append(on_last_iterate(own, leading))
     lines += [*_on_tuning(answer), *on_claim(answer), *on_prediction(own)]
@@ -112,8 +114,30 @@ def _on_accuracy(answer: Guarantee) -> Iterator[str]:
     timing, history = Timing(runs), runs.history
     if not math.isnan(timing.share):
         yield f"{timing.goal()}: {timing.time('simulated')} simulated."
+        yield from _on_spread(timing)
     if np.isfinite(history.values[timing.measure][:, -1]).all():  # otherwise the summary says that they have diverged
         yield f"After {history.steps[-1]:,} steps, {_describe_last_value(history, timing.measure)}."
+
+
+def _on_spread(timing: Timing) -> Iterator[str]:
+    seeds, low, high = find_spread(timing)
+    if seeds == 1:
+        yield f"{SINGLE_RUN.capitalize()}."
+    elif low < high:
+        steps = f"{low:,} to {high:,} steps" if math.isfinite(high) else f"{low:,} steps or more"
+        yield f"Over {seeds} seeds, the simulated time has the 95 % interval {steps}."
+
+
+def describe_briefly(answer: Guarantee, *, awaits_tuning: bool) -> str:
+    """Say in one line what is known of a setting while others still run.  Its untuned runs may be of no interest."""
+    clauses, leading = [], answer._leading
+    if not awaits_tuning:
+        runs = (of_accuracy(answer) or answer).history
+        last_value = _describe_last_value(runs, next(iter(runs.values)))
+        clauses.append(f"after {runs.steps[-1]:,} steps, {last_value}")
+    if answer._has_proofs and not answer.claim:  # a claim still awaits its search
+        clauses.append(f"the test of its bound is {answer.verdict}" if leading.ok else "it has no bound")
+    return "; ".join(clauses)
 
 
 def _describe_last_value(history: History, measure: str) -> str:

@@ -49,7 +49,7 @@ class Column(NamedTuple):
     @property
     def thousands(self) -> int:
         """The power of 1000 in which its bits are written."""
-        return count_thousands([one.cost.bits for one in self.race]) if self.unit == "bits" else 0
+        return count_thousands([(one.limit or one.cost).bits for one in self.race]) if self.unit == "bits" else 0
 
     def write(self, cost: Cost) -> str:
         return format_entry(cost.of(self.unit) / 1000**self.thousands, is_count=self.unit in ("rounds", "steps"))
@@ -168,8 +168,11 @@ def _make_entries(columns: Sequence[Column], names: Mapping[str, str], *, is_tun
 
 
 def _cell_of_runs(record: Record, column: Column, *, is_tuned: bool) -> Cell:
-    tuned = record.tuned
-    if not (is_tuned and tuned):
-        return Cell(column.write(record.checked.costs["simulated"]))
-    interval = format_interval(column.write(tuned.low), column.write(tuned.high)) if tuned.has_interval else ""
-    return Cell(column.write(tuned.cost), interval, is_bold=any(record is one for one in list_leaders(*column)))
+    if record.was_tuned != is_tuned:  # the tuner could not take it
+        return Cell(MISSING)
+    if record.limit and math.isfinite(record.limit.of(column.unit)):
+        return Cell(f"over {column.write(record.limit)}")
+    timed = record.timed
+    interval = format_interval(column.write(timed.low), column.write(timed.high)) if timed.has_interval else ""
+    is_bold = is_tuned and any(record is one for one in list_leaders(*column))
+    return Cell(column.write(record.cost), interval, is_bold)

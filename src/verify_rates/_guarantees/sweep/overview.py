@@ -13,6 +13,7 @@ from typing import NamedTuple
 
 from verify_rates._experiment.costs import format_count
 from verify_rates._experiment.times import describe_target, name_error
+from verify_rates._guarantees.given_rates import SINGLE_RUN
 from verify_rates._guarantees.grid import short_name
 from verify_rates._guarantees.sweep.names import (
     format_last_value,
@@ -22,7 +23,7 @@ from verify_rates._guarantees.sweep.names import (
     name_last_measures,
     name_last_value,
 )
-from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record, count_last_seeds
+from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record, count_last_seeds, count_seeds, is_single_run
 from verify_rates._guarantees.sweep.remarks import say_once
 from verify_rates._guarantees.sweep.standings import (
     LAST,
@@ -72,6 +73,7 @@ def make_overview(records: Sequence[Record]) -> Overview:
     blocks = [*of_runs, *_blocks_of_bounds(records, list(standings))]
     notes = [
         *_explain_marks(records, [one for own in standings.values() for one in own.values()]),
+        *_explain_seeds(records),
         *_name_errors(records),
     ]
     if across:
@@ -119,16 +121,37 @@ def count_thousands(bits: Sequence[float]) -> int:
 def _blocks_of_runs(records: Sequence[Record], standings: Mapping[str, Mapping[str, Standing]]) -> Iterator[_Block]:
     """On one network, the steps show what a method pays for its shorter step."""
     has_one_network = "seconds" in standings and not records[0].setting.of_network
-    is_tuned = any(record.was_tuned for record in records)
+    is_tuned, leading = any(record.was_tuned for record in records), next(iter(standings))
     for unit in [*standings, "steps"] if has_one_network else standings:
-        thousands = count_thousands([record.cost.bits for record in records]) if unit == "bits" else 0
+        thousands = count_thousands([(record.limit or record.cost).bits for record in records]) if unit == "bits" else 0
         cells = {}
         for record in records:
             standing = standings.get(unit, {}).get(record.setting.name, Standing())
             text = _write_runs(record, unit, 1000**thousands) if record.was_tuned == is_tuned else "no time"
-            is_repeated = not (is_tuned or math.isfinite(record.cost.steps)) and unit != next(iter(standings))
+            is_repeated = not is_tuned and record.checked.diverges and unit != leading
             cells[record.setting.name] = "-" if is_repeated else text + _mark(standing)
         yield _Block(BIT_UNITS[thousands] if unit == "bits" else unit, cells)
+        if unit == leading and _shows_intervals(records):
+            yield _Block("interval", {record.setting.name: _write_interval(record, unit) for record in records})
+
+
+def _shows_intervals(records: Sequence[Record]) -> bool:
+    """Tuned times have marks that say what their intervals decide.  Untuned ones have no ranking, and so no marks."""
+    return not any(record.was_tuned or record.leads_with_last for record in records) and bool(count_seeds(records))
+
+
+def _write_interval(record: Record, unit: str) -> str:
+    if not record.checked.has_interval:
+        return ""
+    low, high = record.checked.low.of(unit), record.checked.high.of(unit)
+    return f"{_write(low, unit)} {f'to {_write(high, unit)}' if math.isfinite(high) else 'or more'}"
+
+
+def _explain_seeds(records: Sequence[Record]) -> Iterator[str]:
+    if _shows_intervals(records):
+        yield f"95 % intervals over {either(count_seeds(records))} seeds"
+    if not any(record.was_tuned or record.leads_with_last for record in records):
+        yield from say_once(records, lambda record: [SINGLE_RUN] if is_single_run(record) else [])
 
 
 def _blocks_of_last_values(records: Sequence[Record], standings: Mapping[str, Standing]) -> Iterator[_Block]:
@@ -161,13 +184,12 @@ def scale_budget(records: Sequence[Record], unit: str) -> tuple[str, dict[str, f
 
 
 def _write_runs(record: Record, unit: str, scale: int) -> str:
-    cost, tuned = record.cost, record.tuned
+    cost, limit = record.cost, record.limit
     if math.isfinite(cost.steps):
         return _write(cost.of(unit) / scale, unit)
-    if not (tuned and tuned.were_run):
-        return "diverges" if record.checked.diverges else f"over {record.checked.steps:,} steps"
-    cut_at = tuned.cut_at.of(unit)
-    return f"over {_write(cut_at / scale, unit)}" if 0 < cut_at < math.inf else "no time"
+    if limit and 0 < limit.of(unit) < math.inf:
+        return f"over {_write(limit.of(unit) / scale, unit)}"
+    return "diverges" if record.checked.diverges and not record.was_tuned else "no time"
 
 
 def _write(value: float, unit: str) -> str:

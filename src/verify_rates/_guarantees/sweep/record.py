@@ -59,7 +59,8 @@ class Checked:
     costs : until that target: "simulated" and "proved", and where they are known "expected", "predicted" and "claimed".
         The simulated one is inf if the runs diverge, and NaN if they only end before they arrive.
     shown : the kinds among these that a table shows.
-    steps : the length of the runs.
+    low, high, seeds : at a given learning rate, the 95 % interval of the simulated cost, and the random runs behind it.
+    cut_at : the cost of the whole runs.
     has_proofs : False if the user has left them out.
     has_bound, has_theorem, has_claim : a rate for these constants, a theorem for all parameters, and any claim.
     largest_rate : the largest learning rate that a quadratic model allows; None without a prediction.
@@ -71,12 +72,24 @@ class Checked:
     values: Values
     costs: Mapping[str, Cost]
     shown: Sequence[str]
-    steps: int
+    low: Cost
+    high: Cost
+    seeds: int
+    cut_at: Cost
     has_proofs: bool
     has_bound: bool
     has_theorem: bool
     has_claim: bool
     largest_rate: float | None
+
+    @property
+    def steps(self) -> int:
+        """The length of the runs."""
+        return int(self.cut_at.steps)
+
+    @property
+    def has_interval(self) -> bool:
+        return self.low.steps < self.high.steps
 
     @property
     def diverges(self) -> bool:
@@ -174,6 +187,17 @@ class Record:
         """That of its tuned runs, or else of those that test the bound."""
         return self.tuned.cost if self.tuned and self.was_tuned else self.checked.costs["simulated"]
 
+    @property
+    def timed(self) -> Tuned | Checked:
+        """The runs to which that cost, its interval and its seeds belong."""
+        return self.tuned if self.tuned and self.was_tuned else self.checked
+
+    @property
+    def limit(self) -> Cost | None:
+        """If these runs have only ended before they arrive, the cost that they have exceeded."""
+        has_limit = math.isnan(self.cost.steps) and 0 < self.timed.cut_at.steps < math.inf
+        return self.timed.cut_at if has_limit and not math.isnan(self.target) else None
+
     def has(self, kind: Kind) -> bool:
         return any(caveat.kind is kind for caveat in self.caveats)
 
@@ -192,6 +216,16 @@ class Record:
 def count_last_seeds(records: Iterable[Record]) -> list[int]:
     """Return the numbers of seeds behind the intervals of the last values."""
     return sorted({value.seeds for record in records for value in record.last.values() if value.has_interval})
+
+
+def count_seeds(records: Iterable[Record]) -> list[int]:
+    """Return the numbers of seeds behind the intervals of the times."""
+    return sorted({record.timed.seeds for record in records if record.timed.has_interval})
+
+
+def is_single_run(record: Record) -> bool:
+    """Return whether its time at a given learning rate comes from one random run."""
+    return record.checked.seeds == 1 and not record.was_tuned
 
 
 def has_only_given_rates(records: Iterable[Record]) -> bool:

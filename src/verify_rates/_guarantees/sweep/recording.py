@@ -10,6 +10,7 @@ from typing import cast
 from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import is_random, run, setup_of
 from verify_rates._guarantees.compared_errors import asks_for_last_value, choose_compared_errors
+from verify_rates._guarantees.given_rates import find_spread
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.changed_values import find_in_values_of_bound
 from verify_rates._guarantees.sweep.last_values import find_last_values
@@ -82,6 +83,7 @@ def _record_checked_runs(timing: Timing, meter: Meter) -> Checked:
             costs[kind] = costs[kind]._replace(bits=math.nan)
     if not answer._has_proofs:
         costs["proved"] = meter.cost(math.nan)
+    spread = find_spread(timing)
     mean = WEIGHTED_MEAN if answer._is_weighted else MEAN
     return Checked(
         measure=timing.measure,
@@ -90,7 +92,10 @@ def _record_checked_runs(timing: Timing, meter: Meter) -> Checked:
         values=answer.history.settings["hyper"],
         costs=costs,
         shown=timing.kinds,
-        steps=int(answer.history.steps[-1]),
+        low=meter.cost(spread.low),
+        high=meter.cost(spread.high),
+        seeds=spread.seeds,
+        cut_at=meter.cost(int(answer.history.steps[-1])),
         has_proofs=answer._has_proofs,
         has_bound=answer.ok,
         has_theorem=answer._has_theorem,

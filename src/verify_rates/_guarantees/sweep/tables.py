@@ -10,7 +10,7 @@ from verify_rates._experiment.costs import Cost, format_cost
 from verify_rates._experiment.record import LEARNING_RATES
 from verify_rates._experiment.times import describe_goal, name_error
 from verify_rates._guarantees.grid import short_name
-from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record, Tuned, Values, has_only_given_rates
+from verify_rates._guarantees.sweep.record import LAST_ITERATE, Checked, Record, Tuned, Values, has_only_given_rates
 from verify_rates._guarantees.sweep.standings import WITHOUT_NETWORK
 from verify_rates._guarantees.timing import KINDS
 from verify_rates._support.screen import Table
@@ -104,9 +104,13 @@ class _Layout:
             cells.append(_write_value(checked.values, value) if is_checked else "")
         for kind in self.kinds:
             is_shown = kind in checked.shown if is_checked else kind == "proved"
-            without_arrival = "diverges" if checked.diverges else f"over {checked.steps:,} steps"
-            missing = without_arrival if kind == "simulated" else "no time"
-            cells.append(write(checked.costs[kind], missing) if is_shown else "")
+            if not is_shown:
+                cells.append("")
+            elif kind == "simulated":
+                missing = "diverges" if checked.diverges else f"over {write(checked.cut_at)}"
+                cells.append(write(checked.costs[kind], missing) + _write_interval(checked, unit))
+            else:
+                cells.append(write(checked.costs[kind]))
         return cells
 
 
@@ -121,10 +125,10 @@ def _list_chosen_values(record: Record) -> list[str]:
     ]
 
 
-def _write_interval(tuned: Tuned, unit: str) -> str:
-    if not (unit and tuned.has_interval and math.isfinite(tuned.low.of(unit))):
+def _write_interval(runs: Tuned | Checked, unit: str) -> str:
+    if not (unit and runs.has_interval and math.isfinite(runs.low.of(unit))):
         return ""
-    low, high = tuned.low.of(unit), tuned.high.of(unit)
+    low, high = runs.low.of(unit), runs.high.of(unit)
     return f" ({format_cost(low, unit)} {f'to {format_cost(high, unit)}' if math.isfinite(high) else 'or more'})"
 
 

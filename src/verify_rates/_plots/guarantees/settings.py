@@ -154,7 +154,8 @@ def _with_curve(answer: Guarantee, like: Guarantee) -> Guarantee:
     if (answer._timed_measure, answer.running_mean) != (like._timed_measure, like.running_mean):
         return with_errors(Guarantee(answer.history), like._timed_measure, like.rate or like._like)
     is_standard = answer._timed_measure in QUANTITIES.keys() & setup_of(answer.history).standard
-    if answer.measure or len(answer.history.values) > 1 or not is_standard:
+    has_several = len(answer.history.values) > 1 and "measure" not in answer.experiment._chosen
+    if answer.measure or has_several or not is_standard:
         return answer
     return with_errors(answer, answer._timed_measure)
 
@@ -231,9 +232,9 @@ def _draw_times(axes: Axes, answers: Guarantees, records: Mapping[str, Record], 
             axes.plot([places[name] for name in names], values, **look)
             entry = shared_axes.HIDDEN
         intervals += [
-            (places[name], tuned.low.of(unit), tuned.high.of(unit), colour)
+            (places[name], timed.low.of(unit), timed.high.of(unit), colour)
             for name in names
-            if (tuned := records[name].tuned) and tuned.has_interval
+            if (timed := records[name].timed).has_interval
         ]
     if len(set(places.values())) * len(curves) == len(places):  # all curves have the same places
         shared_axes.uncover(axes.lines[earlier:], within=SAME_TIME)
