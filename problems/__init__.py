@@ -93,7 +93,9 @@ def _written(spec: str, more: dict[str, Any]) -> Any:
 
 
 def _checked(problem: Any) -> Any:
-    missing = [a for a in ("name", "n", "d", "constants", "value", "grads") if not hasattr(problem, a)]
+    needed = ("name", "n", "d", "constants", "value", "grads")
+    # The class is asked first, since reading the constants may start the search for a minimiser.
+    missing = [a for a in needed if not (hasattr(type(problem), a) or hasattr(problem, a))]
     if missing:
         raise UsageError(
             "a problem needs name, n, d, constants, value and grads; "

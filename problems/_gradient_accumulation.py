@@ -15,6 +15,7 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported
+from verify_rates.problems._known_constants import global_constants, is_search_pending
 from verify_rates.problems._rounding import up
 from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems._torch.problem import TorchProblem
@@ -24,13 +25,13 @@ from verify_rates.solvers.oracle import Constants, Data, Oracle
 with later():
     from verify_rates.problems._kernels.gradient_accumulation import averaged
 
-_DEPEND_ON_THE_NOISE = ("slots", "_levels", "_as_bits", "_count_tables")  # cached properties
+_DEPEND_ON_THE_NOISE = ("slots", "_levels", "_as_bits", "_count_tables", "_global_constants")  # cached properties
 _Copied = TypeVar("_Copied")
 
 
 def is_noisy(problem: Oracle) -> bool:
     """Whether accumulation changes the problem: its gradients are drawn, and their variance is not known to be 0."""
-    return bool(getattr(problem, "stochastic", False)) and problem.constants.sigma2_sup != 0
+    return bool(getattr(problem, "stochastic", False)) and global_constants(problem).sigma2_sup != 0
 
 
 def accumulated(problem: Oracle, B: int) -> Oracle:
@@ -45,6 +46,8 @@ def accumulated(problem: Oracle, B: int) -> Oracle:
     B = number("accumulate", B, 1, whole=True)
     if B == 1 or not is_noisy(problem):
         return problem
+    if isinstance(problem, Family) and problem.noise == "batch" and is_search_pending(problem):
+        return _changed(problem, batch=B * vars(problem)["batch"], _accumulates=True)
     before = problem.constants
     constants = before._replace(sigma2_star=_divided(before.sigma2_star, B), sigma2_sup=_divided(before.sigma2_sup, B))
     if isinstance(problem, Sum):
@@ -95,6 +98,8 @@ def batches_of_full_pass(problem: Oracle) -> float:
 
 def with_full_passes(problem: Oracle) -> Oracle:
     """The problem whose gradients read each sample once.  It shares the data and the optimum."""
+    if is_search_pending(problem):
+        return _changed(problem, noise="none", batch=None, _accumulates=False)
     constants = problem.constants._replace(sigma2_star=0.0, sigma2_sup=0.0)
     if isinstance(problem, Sum):
         return _changed(problem, constants=constants, base=with_full_passes(problem.base), stochastic=False)

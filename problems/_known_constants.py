@@ -23,6 +23,24 @@ NOTHING_KNOWN = Constants(
 )
 
 
+def is_search_pending(problem: Oracle) -> bool:
+    """Return whether ``constants`` would search for a minimiser, which ``global_constants`` can do without."""
+    is_open = hasattr(type(problem), "_global_constants") and "constants" not in vars(problem)
+    return is_open and getattr(problem, "_global_constants", None) is not None
+
+
+def global_constants(problem: Oracle) -> Constants:
+    """Return the constants, for a reader that needs no minimiser.  On large data they cost far less than all.
+
+    Read only L, L_max, mu, mu_min, the suprema, the convexity, and whether f* has a lower bound.
+
+    >>> from verify_rates.problems import get_problem
+    >>> global_constants(get_problem("logistic(lam=0.1)")).mu
+    0.1
+    """
+    return vars(problem)["_global_constants"] if is_search_pending(problem) else problem.constants
+
+
 def unknown(problem: Oracle, *names: str) -> list[str]:
     """Those of these constants that have no finite value.  Of f_star, a lower bound is enough.
 

@@ -54,11 +54,12 @@ def newton(
     solve: Callable[[np.ndarray, np.ndarray], np.ndarray],
     x: np.ndarray,
     most: int = 200,
+    enough: float = 0.0,
 ) -> np.ndarray:
     """Return the point with the shortest gradient that damped Newton steps meet.
 
     ``solve(x, g)`` is the inverse Hessian at x times g.  Far from the minimiser the gradient may grow for many steps,
-    so the search goes on for as long as the value falls.
+    so the search goes on for as long as the value falls, or until the gradient is short ``enough``.
     """
     best, shortest, lowest, stalled = x, math.inf, math.inf, 0
     now = value(x)
@@ -69,7 +70,7 @@ def newton(
         stalled, lowest = 0 if has_progressed else stalled + 1, min(lowest, now)
         if size < shortest:
             best, shortest = x, size
-        if stalled == STALLED or size == 0.0:
+        if stalled == STALLED or size <= enough:
             break
         step = solve(x, g)
         length, now = backtrack(lambda length: value(x - length * step), now, float(g @ step))  # noqa: B023  used at once

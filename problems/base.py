@@ -183,6 +183,10 @@ class Problem(abc.ABC):
     def _constants(self) -> Constants:
         """The constants, without additive noise."""
 
+    def _constants_before_search(self) -> Constants | None:
+        """Those that need no minimiser, if the search for it is dear."""
+        return None
+
     @abc.abstractmethod
     def value(self, x: np.ndarray) -> float:
         """``f(x)`` at a shared point, (d,)."""
@@ -228,7 +232,15 @@ class Problem(abc.ABC):
     @one_thread()
     def constants(self) -> Constants:
         """The constants of :class:`verify_rates.solvers.oracle.Constants`, exact or rounded to the safe side."""
-        found = self._constants()
+        return self._with_noise(self._constants())
+
+    @cached_property
+    @one_thread()
+    def _global_constants(self) -> Constants | None:
+        found = self._constants_before_search()
+        return found and self._with_noise(found)
+
+    def _with_noise(self, found: Constants) -> Constants:
         if isinstance(self, Family):
             first_checksums(self)
         if self.noise not in (*ADDITIVE, *HEAVY):

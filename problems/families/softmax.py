@@ -6,7 +6,7 @@ import math
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from functools import partial
+from functools import cached_property, partial
 from types import ModuleType
 from typing import TYPE_CHECKING, Any, ClassVar
 
@@ -18,8 +18,10 @@ from verify_rates.problems._classes import cross_entropies, numbered_labels, sha
 from verify_rates.problems._data.datasets import Dataset
 from verify_rates.problems._minimisers import newton
 from verify_rates.problems._rounding import U, down, gamma, up
-from verify_rates.problems._spectra import gram, row_blocks
+from verify_rates.problems._spectra import LARGE, gram, row_blocks
 from verify_rates.problems.base import Kernels, host
+from verify_rates.problems.families import _softmax_newton
+from verify_rates.problems.families._dense_scores import Accuracies, mean_losses
 from verify_rates.problems.families.glm import DENSE_HESSIAN, LIBM, NEWTON_RTOL, Loss, _LinearProblem
 from verify_rates.solvers._engine.arrays import to_host
 from verify_rates.solvers._worker_weights import weighted_mean
@@ -38,6 +40,10 @@ _SCORES_AT_ONCE = 2**16  # of a block of rows at many points; they stay in the p
 _GATHERED = 2**22  # entries of the batches of all workers that are copied at once
 _VECTORS = 12  # of length d, and of the size of the scores, which the search for x* holds at once
 _MOST_PRODUCTS = 2000  # with the Hessian, in one Newton step
+
+
+def _is_large_and_dense(A: Matrix) -> bool:
+    return isinstance(A, np.ndarray) and A.size >= LARGE
 
 
 @dataclass(kw_only=True, eq=False)
@@ -147,6 +153,10 @@ class Softmax(_LinearProblem):
             out = A.swapaxes(2, 3) @ (self._slopes(A @ self._matrices(x), self.y.take(rows), np) / batch)
         return out.reshape(n, seeds, self.d) + self._penalty_grad(x)
 
+    @property
+    def _has_large_rows(self) -> bool:
+        return _is_large_and_dense(self.A)
+
     def _blocks_at(self, points: np.ndarray) -> Iterator[tuple[slice, Matrix, np.ndarray]]:
         """Yield blocks of rows: their place, their samples, and their scores (rows, points, classes)."""
         side_by_side = self._matrices(points).swapaxes(0, 1).reshape(self.A.shape[1], -1)
@@ -158,8 +168,27 @@ class Softmax(_LinearProblem):
             yield rows, A, (A @ side_by_side).reshape(-1, len(points), self.classes)
 
     def _values_at(self, points: np.ndarray) -> np.ndarray:
-        losses = sum(self._weights[rows] @ self._losses(z, self.y[rows]) for rows, _, z in self._blocks_at(points))
+        if self._has_large_rows:
+            losses = mean_losses(self.A, self.y, self._weights, self._matrices(points), np.float64)
+        else:
+            losses = sum(self._weights[rows] @ self._losses(z, self.y[rows]) for rows, _, z in self._blocks_at(points))
         return losses + np.array([self._penalty(x) for x in points])
+
+    def _float32_losses_at(self, points: np.ndarray) -> np.ndarray | None:
+        if not self._has_large_rows:
+            return None
+        return mean_losses(self.A, self.y, self._weights, self._matrices(points), np.float32)
+
+    @cached_property
+    def _accuracies(self) -> Accuracies | None:
+        return Accuracies(self._test.A, self._test.y) if self._test and _is_large_and_dense(self._test.A) else None
+
+    def _accuracies_at(self, points: np.ndarray) -> np.ndarray:
+        assert self._accuracies is not None
+        return self._accuracies.of(self._matrices(points))
+
+    def _held_out_accuracy(self, x: np.ndarray) -> float:
+        return float(self._accuracies_at(host(x)[None])[0]) if self._accuracies else super()._held_out_accuracy(x)
 
     def _mean_grads_at(self, points: np.ndarray) -> np.ndarray:
         total = np.zeros((self.A.shape[1], len(points) * self.classes))
@@ -239,7 +268,11 @@ class Softmax(_LinearProblem):
     def _minimiser(self, moments: np.ndarray | None) -> np.ndarray:
         if moments is None and self.A.shape[1] <= DENSE_HESSIAN:
             moments = gram(self.A, self._weights)[0]
-        return newton(self.value, self._mean_grad, partial(self._newton_step, moments=moments), np.zeros(self.d))
+        x, is_found = np.zeros(self.d), False
+        if self._has_large_rows and moments is not None and self.classes <= _softmax_newton.MOST_CLASSES:
+            options = {"classes": self.classes, "lam": self.lam}
+            x, is_found = _softmax_newton.DenseSearch(self.A, self.y, self._weights, moments, **options).minimise()
+        return x if is_found else newton(self.value, self._mean_grad, partial(self._newton_step, moments=moments), x)
 
     def _newton_step(self, x: np.ndarray, g: np.ndarray, moments: np.ndarray | None) -> np.ndarray:
         """Conjugate gradients.  The preconditioner is the Hessian if all samples and classes had the mean curvature."""

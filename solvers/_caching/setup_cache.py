@@ -32,6 +32,7 @@ if TYPE_CHECKING:
 
 with later():
     from verify_rates.problems._digest import fingerprint_of
+    from verify_rates.problems._known_constants import global_constants
 
 SWITCH = "VERIFY_RATES_KEEP_THEOREMS"
 
@@ -84,7 +85,8 @@ def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
     generator = np.random.default_rng(0)
     with np.errstate(all="ignore"):
         gradients = problem.grads(generator.standard_normal(problem.d), generator.spawn(problem.n))
-    yield from _texts_of([problem.constants, gradients])
+    constants = global_constants(problem)
+    yield from _texts_of([constants.L, constants.L_max, constants.mu, constants.mu_min, gradients])
 
 
 @until_next_call

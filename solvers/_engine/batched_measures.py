@@ -58,6 +58,8 @@ class LinearModel(Protocol):
 
     def _quick_gaps_at(self, points: np.ndarray) -> np.ndarray: ...
 
+    def _accuracies_at(self, points: np.ndarray) -> np.ndarray: ...
+
     def _mean_grads_at(self, points: np.ndarray) -> np.ndarray: ...
 
     def _rows_of(self, draws: np.ndarray) -> np.ndarray: ...
@@ -134,7 +136,7 @@ def with_cheaper_errors(plan: Plan) -> Plan:
         return plan
     if _may_be_rough.get() and (sample := getattr(problem, "_sampled_losses", None)):
         return replace(plan, measured_share=len(sample.rows.y) / len(problem.y))
-    is_quick = _may_be_quick.get() and problem.A.size >= LARGE_DATA and hasattr(problem, "_quick_gaps_at")
+    is_quick = _may_be_quick.get() and problem.A.size >= LARGE_DATA
     return replace(plan, has_quick_gaps=True) if is_quick else plan
 
 
@@ -186,7 +188,7 @@ class Backlog:
         values: Sequence[Sequence[float]]
         if self.models and self.plan.measured_share < 1 and linear_model(self.plan):
             values = cast(LinearModel, self.plan.problem)._rough_gaps_at(np.array(self.models))[:, None].tolist()
-        elif self.batched and len(self.models) >= FEWEST_POINTS:
+        elif self.batched and len(self.models) >= self._fewest_points:
             points = np.array(self.models)
             values = np.transpose([self._at(points, function) for function in self.plan.measures.values()]).tolist()
         else:
@@ -196,10 +198,17 @@ class Backlog:
             place[self.columns] = row
         self.models, self.places = [], []
 
+    @property
+    def _fewest_points(self) -> int:
+        """On large dense data, the classes of a single model already fill a product."""
+        return 1 if getattr(self.plan.problem, "_has_large_rows", False) else FEWEST_POINTS
+
     def _at(self, points: np.ndarray, function: Measure) -> np.ndarray:
         problem, stacked = cast(LinearModel, self.plan.problem), stacked_model(self.plan)
         if stacked and function is loss:
             return stacked._losses_at(points)
+        if function is held_out_accuracy and getattr(problem, "_accuracies", None):
+            return problem._accuracies_at(points)
         if stacked or function in OF_HELD_OUT:
             states = (cast(ArrayState, SimpleNamespace(x=point)) for point in points)
             alone = replace(self.plan, measures={"": function})

@@ -72,8 +72,9 @@ from verify_rates.solvers._tracing.graph import Graph
 from verify_rates.solvers._tracing.measure import graphs_of
 from verify_rates.solvers._tracing.tracer import Untraceable
 from verify_rates.solvers._worker_weights import weights_of
-from verify_rates.solvers.measures import distance, function_gap
+from verify_rates.solvers.measures import function_gap
 from verify_rates.solvers.oracle import Data
+from verify_rates.solvers.words import consensus, sqnorm
 
 # Where the members that change during a trial lie among the words of its world.
 AT_STEP = PLACES["t"]
@@ -273,6 +274,12 @@ class _Functions(NamedTuple):
         """A function that is compiled alone may do what any operation of the machine does."""
         return "compiled_alone" in self.notes or operation in self.code.rows[:, 0]
 
+    @property
+    def reads_minimum(self) -> bool:
+        """Whether some function needs x* or f*.  A loss is a gap with a detail, and subtracts nothing."""
+        operations, details = self.code.rows[:, 0], self.code.rows[:, -1]
+        return self.may_use(machine.OPTIMUM) or bool(np.any((operations == machine.GAP) & (details == 0)))
+
 
 def _measure_graphs(plan: Plan, measure: Measure) -> list[Graph]:
     graphs = graphs_of(measure, plan.method.state, plan.hyper(0), plan.delta, plan.moving)
@@ -335,7 +342,7 @@ def _counts(plan: Plan) -> np.ndarray:
 def _shared_members(plan: Plan, functions: _Functions, grad: Callable[..., None], data: Data) -> dict[str, object]:
     """What the worlds of all trials have in common."""
     kernel, params = (None, np.zeros(0)) if plan.compressor is None else plan.compressor.compiled()
-    constants = plan.problem.constants
+    constants = plan.problem.constants if functions.reads_minimum else None  # the search for x* may be dear
     has_values = functions.may_use(machine.GAP) and hasattr(plan.problem, "compiled_value")
     held_out = cast(HasHeldOut, plan.problem).compiled_held_out() if held_out_loss in plan.measures.values() else None
     return {
@@ -346,8 +353,8 @@ def _shared_members(plan: Plan, functions: _Functions, grad: Callable[..., None]
         "value": _for_all(plan.problem.compiled_value(), VALUES) if has_values else 0,
         "held_out": _for_all(held_out, VALUES, _HELD_OUT_LOOP) if held_out else 0,
         "data": tuple(map(np.ascontiguousarray, data)),
-        "x_star": np.full(plan.d, math.nan) if constants.x_star is None else constants.x_star,
-        "f_star": float(constants.f_star[0]),
+        "x_star": np.full(plan.d, math.nan) if constants is None or constants.x_star is None else constants.x_star,
+        "f_star": math.nan if constants is None else float(constants.f_star[0]),
         "compress": 0 if kernel is None else _for_all(kernel, COMPRESSES),
         "params": params,
         "delta": plan.delta,
@@ -490,6 +497,11 @@ def _finished_with_backlog(job: Job, rings: dict[str, int], waiting: Sequence[st
     return run.out
 
 
+def _squared_norm(s, w, h):
+    """Stands in for a measure that waits.  It reads neither data nor the minimiser."""
+    return sqnorm(w, consensus(w, s.x))
+
+
 def run_trials(
     plan: Plan, seeds: list[Seed], jobs: int | None = None, progress: Progress = None
 ) -> tuple[list[Trial], dict[str, object]]:
@@ -510,8 +522,7 @@ def take_over(
         progress(0.0)
     kernel = plan.problem.compiled()  # it may refuse, and then the machine need not be loaded
     waiting = list(plan.measures) if beats_kernels(plan, len(runs)) else without_kernel(plan)
-    # The distance reads no data, so it is a cheap stand-in.
-    driven = replace(plan, measures={**plan.measures, **dict.fromkeys(waiting, distance)}) if waiting else plan
+    driven = replace(plan, measures={**plan.measures, **dict.fromkeys(waiting, _squared_norm)}) if waiting else plan
     functions = _functions(driven)
     interrupted = np.zeros(1, np.int64)
     interrupt = partial(interrupted.fill, 1)

@@ -261,4 +261,4 @@ def test_an_answer_says_that_the_minimiser_was_not_found(monkeypatch):
     answer = vr.guarantee(experiment, covered_run=False)
     assert answer.rate.statement["initial_value"] > 128.7
     assert "Warning: the minimiser was not found" in str(answer)
-    assert "since rounding" not in str(answer)
+    assert "rounding" not in str(answer)

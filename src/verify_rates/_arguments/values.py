@@ -34,6 +34,7 @@ with later():
     from verify_rates._arguments.ignored_arguments import warn_of_constants, warn_of_parts_of_a_run
     from verify_rates.problems import get_problem
     from verify_rates.problems._edits import as_edited
+    from verify_rates.problems._known_constants import global_constants
     from verify_rates.solvers._models import compressors_on
     from verify_rates.solvers._tensors import shapes_of
     from verify_rates.solvers.compressors import get_compressor
@@ -538,7 +539,7 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
     if not _texts(given.get("hyper")):
         return {}
     made: Any = given.get("problem")
-    known = made.constants._asdict() | {"n": made.n} | getattr(made, "_letters_of_class", {})
+    known = global_constants(made)._asdict() | {"n": made.n} | getattr(made, "_letters_of_class", {})
     _require_known(given, [name for name in PROBLEM if not _is_number(known[name])])
     steps = dict.fromkeys(("N", "T"), given.get("steps"))
     return (
