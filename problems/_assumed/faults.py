@@ -38,6 +38,8 @@ def find_fault_of_letters(
     problem: Oracle, x0: np.ndarray, letters: Mapping[str, float | None], *, per_worker: bool
 ) -> str:
     """The same for the letters of a theorem or a claim.  Unless it is ``per_worker``, its L and mu are those of f."""
+    if hasattr(problem, "terms") and not getattr(problem, "base", None):  # its L may be a slope or a diameter
+        return ""
     known = {name: value for name, value in letters.items() if value is not None and math.isfinite(value)}
     is_convex = problem.constants.convex and 0 <= known.get("mu", -1) != problem.constants.mu_pl
     of_curvature = Assumed(not per_worker, known.get("L"), known["mu"] if is_convex else None)

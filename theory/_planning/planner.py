@@ -58,7 +58,7 @@ from verify_rates.theory.claims import Claim, _is_about, _refuse_namesake, claim
 with later():
     from verify_rates.problems import get_problem
     from verify_rates.problems._minimisers import distance_bound
-    from verify_rates.theory._planning.problems import require_covered, require_plannable
+    from verify_rates.theory._planning.problems import require_covered, require_plannable, require_true_letters
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
@@ -408,6 +408,7 @@ def problem_constants(problem: Problem, claim: Claim | None = None) -> dict[str,
     }
     found |= {"F0": made.value(x0) - c.f_star[0], "G0": float(np.sum(made.grads(x0).mean(axis=0) ** 2))}
     found |= {"R2": distance_bound(made, x0)}
+    require_true_letters(made, found, per_worker=per_worker)
     return {k: float(v) for k, v in found.items() if v is not None and math.isfinite(v)}
 
 
