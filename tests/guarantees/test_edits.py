@@ -14,6 +14,7 @@ from typing import NamedTuple
 import networkx as nx
 import numpy as np
 import pytest
+from last_guard import leave_only_the_runs
 from scipy import sparse
 
 import verify_rates as vr
@@ -72,6 +73,8 @@ def compressors_on_two_links(patch, folder):
 
 
 def patched_compressor(patch, folder):
+    leave_only_the_runs(patch)
+
     def edit(version):
         patch.setattr(TopK, "rows", lambda self, v, *others: (1, -1, 0.5)[version] * v)
 

@@ -90,7 +90,7 @@ def test_a_wrong_constant_leaves_no_proved_cost_in_any_output(monkeypatch, tmp_p
     rows = answers.to_csv(tmp_path / "rows.csv").read_text()
     assert "contradicted" in rows and "contradicted" in answers.caption(x="latency")
 
-    command = "simulate gd --problem quadratic(d=3,mu=0.3,seed=11) --steps 20 --lr 0.5 --guarantee"
+    command = "guarantee gd(lr=0.5) --problem quadratic(d=3,mu=0.3,seed=11) --steps 20"
     done = CliRunner().invoke(main, command.split())
     assert done.exit_code == 1 and "L = 0.666667" in done.output
 
