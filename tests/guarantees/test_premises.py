@@ -107,7 +107,7 @@ def test_a_claim_is_neither_passed_nor_blamed_at_a_wrong_constant(monkeypatch):
         when=("gamma <= 1/L",),
         source="derived",
     )
-    claim = replace(claim, setting=claim.setting._replace(per_worker=False))
+    claim = replace(claim, setting=replace(claim.setting, per_worker=False))
     experiment = vr.Experiment("gd(lr=0.5)", "quadratic(n=1, d=3, mu=0.3, seed=12)", steps=20, measure="distance")
     require_refuted(vr.guarantee(experiment, claim=claim), "mu = 0.45")
 
