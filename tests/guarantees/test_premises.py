@@ -56,7 +56,7 @@ def declare_small_L(monkeypatch):
     monkeypatch.setattr(Quadratic, "_constants", lambda self: right(self)._replace(L=self.L / OFF, L_max=self.L / OFF))
 
 
-# --- constants ---------------------------------------------------------------------------------------------------------
+# --- constants --------------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(("function", "name"), [("_start", "D = "), ("_variance", "sigma2 = ")])
@@ -161,7 +161,7 @@ def test_the_eigenvalues_of_a_graph_are_computed_again():
     assert graphs.find_fault(ring, low / OFF, high) and graphs.find_fault(ring, low, high / OFF)
 
 
-# --- the replay --------------------------------------------------------------------------------------------------------
+# --- the replay -------------------------------------------------------------------------------------------------------
 
 STEPS = {
     "local steps": ("local_sgd(lr=0.02, H=2)", {}),
@@ -269,7 +269,7 @@ def test_a_name_alone_rewrites_no_method():
     assert method_named(about, None).name == "dgc_with_unchanged_entries"
 
 
-# --- steps and seconds -------------------------------------------------------------------------------------------------
+# --- steps and seconds ------------------------------------------------------------------------------------------------
 
 
 @pytest.mark.parametrize(
@@ -290,7 +290,7 @@ def test_a_fault_between_the_bound_and_its_cost_is_found(monkeypatch, owner, fun
     assert answer.verdict == "contradicted" and name in answer.why and not answer.ok
 
 
-# --- the length of the runs --------------------------------------------------------------------------------------------
+# --- the length of the runs -------------------------------------------------------------------------------------------
 
 
 def test_runs_keep_their_length_where_a_user_has_declared_the_constants(monkeypatch):
