@@ -84,7 +84,7 @@ def _why_no_experiment(entrant: Entrant, point: Point) -> str:
     if entrant.task.is_training:
         return "it was timed to a value of the loss, and an experiment to a fraction of the first error"
     if entrant.entry.is_asynchronous:
-        return "its updates came from the first workers to finish, and simulate draws the workers uniformly"
+        return "it is asynchronous; write one with its buffer as sampled, and a compute time for each worker"
     if entrant.entry.adapts:
         return "DeCo's rule changes its delay and its compression during the run, which simulate does not do"
     if entrant.messages and entrant.messages.is_counted:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates import _runs
@@ -11,10 +12,11 @@ from verify_rates._experiment.parts import as_run
 from verify_rates._experiment.record import LEARNING_RATES, Experiment, in_numbers, is_schedule
 from verify_rates._pricing.workload import default_size
 from verify_rates._support.lazy_imports import later
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.sampled.runs import only_the_start
 from verify_rates.solvers._hyper.open_values import tied_value, values_without_default
+from verify_rates.solvers._start_and_rounds import possible_words
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._word_traits import draws
 from verify_rates.solvers.compressors import get_compressor
@@ -22,6 +24,7 @@ from verify_rates.solvers.compressors._two_way import TwoWay, two_way
 from verify_rates.solvers.method import at
 
 with later():
+    from verify_rates._pricing.arrivals import FirstToFinish, has_speeds
     from verify_rates._pricing.run_seconds import RunClock, with_defaults
     from verify_rates.problems._edits import require_unedited
 
@@ -37,6 +40,9 @@ def run(experiment: Experiment, **options: object) -> History:
         raise UsageError("this experiment has no number of steps; give steps, or let vr.guarantee choose them.")
     require_unedited(experiment._problem_as_run)  # an earlier result may be repeating its runs
     asked = {name: as_run(getattr(experiment, name)) for name in OF_THE_ENGINE} | {"measures": experiment.measure}
+    if arrivals := find_arrivals(experiment):
+        asked["delays"] = arrivals
+        experiment = experiment if _has_tau(experiment) else _with_tau(experiment, arrivals.workers.tau)
     history = _simulate(
         experiment.method,
         experiment._problem_as_run,
@@ -49,6 +55,47 @@ def run(experiment: Experiment, **options: object) -> History:
     return replace(history, setup=replace(setup, size=default_size(experiment._problem)))
 
 
+def follows_speeds(experiment: Experiment) -> bool:
+    """Return whether the network decides which workers arrive, so that another network needs other runs."""
+    if experiment.network is None or experiment.sampled is None or experiment.delays is not None:
+        return False
+    return has_speeds(experiment.network) and "stale" in possible_words(experiment._method)
+
+
+def find_arrivals(experiment: Experiment) -> FirstToFinish | None:
+    """Return the ``delays`` of runs that follow the workers' speeds.  Without a given tau, next to none is dropped."""
+    if not follows_speeds(experiment):
+        return None
+    setup = setup_of(first_step(experiment._with(network=None)))
+    with suppress(Unsupported, UsageError):  # such runs have no seconds either, and whoever asks for these is told why
+        clock = RunClock(setup, with_defaults(experiment.network or {}, experiment._problem))
+        return clock.arrivals(has_tau=_has_tau(experiment))
+    return None
+
+
+def _has_tau(experiment: Experiment) -> bool:
+    return "tau" in experiment.hyper.keys() - experiment._chosen
+
+
+def _with_tau(experiment: Experiment, tau: int) -> Experiment:
+    """It comes first, since a formula for the learning rate may read it."""
+    others = {name: value for name, value in experiment._given_hyper.items() if name != "tau"}
+    return replace(experiment, hyper={"tau": tau, **others})._with_choices(experiment._chosen | {"tau"})
+
+
+def runs_on_network(history: History, network: Mapping[str, object] | None) -> History:
+    """Return the runs that this network times.  They are made again if other workers arrive on it."""
+    setup = history.setup
+    if setup is None or not isinstance(network, Mapping) or setup.options.get("sampled") is None:
+        return history
+    experiment = experiment_of(history)
+    moved = experiment.replace(network=setup._on_network(network))
+    if not (follows_speeds(experiment) or follows_speeds(moved)) or find_arrivals(moved) == setup.options.get("delays"):
+        return history
+    setup._require_unchanged()
+    return run(moved)
+
+
 def first_step(experiment: Experiment) -> History:
     """Run one step.  That refuses wrong settings, and turns texts such as "1/L" into numbers."""
     hyper = dict(experiment.hyper)
@@ -57,7 +104,8 @@ def first_step(experiment: Experiment) -> History:
     if experiment.steps:  # a value may be a formula in the number of steps
         hyper = in_numbers(experiment, hyper)
     with only_the_start():
-        trial = run(replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None))
+        one_step = replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None)
+    trial = run(one_step._with_choices(experiment._chosen & {"tau"}))
     if schedules := _schedules(experiment, hyper):  # within one step they are constants
         return replace(trial, setup=replace(setup_of(trial), hyper={**setup_of(trial).hyper, **schedules}))
     return trial
@@ -140,10 +188,14 @@ def is_random(setup: Setup) -> bool:
     given = setup.compressor
     compressors = [given.uplink, given.downlink] if isinstance(given, TwoWay) else [given] if given else []
     words = every_word(setup.method, at(setup.method.hypers(**setup.hyper), 0))
+    delays = setup.options.get("delays")
+    has_fixed_arrivals = delays is not None and isinstance(delays, FirstToFinish) and not delays.workers.is_random
+    if has_fixed_arrivals:
+        words = words - {"stale"}
     return bool(
         getattr(setup.problem, "stochastic", True)
         or any(getattr(compressor, "random", True) for compressor in compressors)
         or getattr(setup.topology, "random", False)
-        or any(setup.options.get(name) is not None for name in ("sampled", "delays"))
+        or (not has_fixed_arrivals and any(setup.options.get(name) is not None for name in ("sampled", "delays")))
         or any(draws(word) or word in ("stale", "operate") for word in words)
     )

@@ -13,6 +13,7 @@ from verify_rates._arguments.spellings import has_values, split_method
 from verify_rates._experiment.network_changes import changed_network
 from verify_rates._experiment.problem_changes import PREFIX, option_names
 from verify_rates._experiment.record import Experiment, is_schedule
+from verify_rates._experiment.runs import follows_speeds
 from verify_rates._experiment.varied_values import AMOUNTS as AMOUNTS
 from verify_rates._experiment.varied_values import format_amount as format_amount
 from verify_rates._experiment.varied_values import former_label, labelled_values, name_of, split_pair
@@ -44,6 +45,7 @@ class Setting(NamedTuple):
     of_task: frozenset[str] = frozenset()
     named: frozenset[str] = frozenset()
     former_name: str = ""
+    network_changes_runs: bool = False  # of some setting in the sweep
 
     @property
     def name(self) -> str:
@@ -51,11 +53,18 @@ class Setting(NamedTuple):
 
     @property
     def of_network(self) -> set[str]:
-        """The varied quantities that change no run."""
+        """The varied quantities of the network.  They change no run, unless it follows the workers' speeds."""
         return self.labels.keys() & OF_THE_NETWORK - set(self.experiment._method.hyper._fields)
 
     @property
+    def of_costs(self) -> set[str]:
+        """The varied quantities that change no run of any setting, but only what it costs."""
+        return set() if self.network_changes_runs else self.of_network
+
+    @property
     def name_of_runs(self) -> str:
+        if self.network_changes_runs and follows_speeds(self.experiment):
+            return self.name
         return " ".join(label for name, label in self.labels.items() if name not in self.of_network)
 
     @property
@@ -113,7 +122,8 @@ def read_settings(experiment: Experiment, over: Mapping[str, object]) -> list[Se
         settings.append(Setting(_vary_network(varied, link), values, labels, inherited, former_name=former))
     of_task = frozenset(name for name in lists if _changes_task(name, [one.experiment for one in settings]))
     named = frozenset(name for name, given in over.items() if isinstance(given, Mapping))
-    return [setting._replace(of_task=of_task, named=named) for setting in settings]
+    changes_runs = bool(of_network) and any(follows_speeds(one.experiment) for one in settings)
+    return [setting._replace(of_task=of_task, named=named, network_changes_runs=changes_runs) for setting in settings]
 
 
 def _vary_runs(experiment: Experiment, changes: dict[str, object]) -> tuple[Experiment, tuple[str, ...]]:

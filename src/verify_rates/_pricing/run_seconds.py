@@ -14,6 +14,7 @@ from typing import Any, cast
 
 import numpy as np
 
+from verify_rates._pricing.arrivals import FirstToFinish, has_speeds, with_oldest_age
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, READERS, Link
 from verify_rates._pricing.bandwidth_trace import STARTS, read_recording, require_fixed_speeds
 from verify_rates._pricing.costs import describe_exchange
@@ -38,16 +39,23 @@ from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import ARGUMENTS, INSTANT, Network
 from verify_rates.theory._timeline import question
+from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers, timing
+from verify_rates.theory._timeline.asynchronous.work import asynchronous, work_of
 from verify_rates.theory._timeline.line import is_simulated, timeline
+from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
 from verify_rates.theory._timeline.stragglers import varies
 from verify_rates.theory._timeline.symbolic_timeline import entries_of
-from verify_rates.theory._timeline.tasks.periods import SOME_STEP
+from verify_rates.theory._timeline.tasks.periods import SOME_STEP, constants
 from verify_rates.theory._timeline.traffic import traffic
 from verify_rates.theory._timeline.transports import TRANSPORTS, UPLOADS
 from verify_rates.theory._timeline.warm_up import warm_up_of
 
 ROUNDING = 1e-9  # of a step's time; a shorter wait is none
 DELAYS_AS_TAU = "the seconds let every message take tau steps, whatever the delays are; shorter ones may cost more time"
+OTHER_ARRIVALS = (
+    "these runs have other arrivals than the clock, which takes the first workers to finish. "
+    "They follow it if the experiment has no delays, and a compute time for each worker"
+)
 MODELLED = "Seconds are modelled: "
 AS_RUN = Choice({})  # nothing is left to tune
 # The run itself has the workers, their graph and their compressor.
@@ -111,17 +119,20 @@ class RunClock:
         self._given = _arguments(setup, asked)
 
         self._speeds = Speeds(compute, random="", workers=None)
-        if factors is not None or varies(compute) or isinstance(compute, list | tuple):
+        if has_speeds(network):
             self._speeds = read_speeds(compute, factors, is_sampled=bool(self._given["sampled"]))
             self._speeds.require_workers([self._given["n"]])
         self._is_simulated = is_simulated(self._method, self._hyper, self._given | {"compute": self._speeds.mean})
         self.is_asynchronous = is_simulated(self._method, self._hyper, {"sampled": self._given["sampled"]})
-        if self._is_simulated and (self._recording or factors is not None):
-            raise UsageError("asynchronous workers and a fair link are timed without a trace or a relative bandwidth.")
-        if self._is_simulated and setup.batches > 1:
-            if self._speeds.random:
-                raise UsageError("asynchronous workers and a fair link accumulate batches only at fixed compute times.")
+        self._has_arrivals = self.is_asynchronous and has_speeds(network)
+        if self._is_simulated and self._recording:
+            raise UsageError("asynchronous workers and a fair link are timed without a trace.")
+        if self._is_simulated and factors is not None and not self._has_arrivals:
+            raise UsageError("a fair link is timed without a relative bandwidth.")
+        if self._is_simulated and setup.batches > 1 and not self._speeds.random:
             self._given["compute"] = self._network.given["compute"]
+        elif self._is_simulated and setup.batches > 1 and not self._has_arrivals:
+            raise UsageError("a fair link accumulates batches only at fixed compute times.")
         if self._recording:
             require_fixed_speeds(self._speeds.bandwidths, self._speeds.random)
 
@@ -130,8 +141,39 @@ class RunClock:
         network = Network(**self._given | {"compute": self._speeds.mean, "steps": None})
         if self._speeds.random:
             network = network.with_random_times(self._speeds.random, self._speeds.bandwidths)
+        return network.with_batches(self._batches)
+
+    @cached_property
+    def _batches(self) -> float:
+        """Those whose time a gradient takes."""
         operations = every_word(self._method, at(self._method.hypers(**self._hyper), 0))
-        return network.with_batches(self._setup.batches * batches_of_gradient(self._setup.problem, operations))
+        return self._setup.batches * batches_of_gradient(self._setup.problem, operations)
+
+    def _workers_on(self, link: Mapping[str, float]) -> AsynchronousWorkers:
+        hyper = constants(self._method, self._method.hypers(**self._hyper))
+        each = of_each_worker(self._speeds.random or self._speeds.mean, self._given["n"])
+        times = RandomTimes(each, self._batches, self._speeds.bandwidths)
+        return asynchronous(self._method, hyper, times, self._given["sampled"], hyper.tau, {**self._given, **link})
+
+    @cached_property
+    def _workers(self) -> AsynchronousWorkers:
+        return self._workers_on({})
+
+    @cached_property
+    def _steps_per_round(self) -> int:
+        return work_of(self._method, constants(self._method, self._method.hypers(**self._hyper))).steps
+
+    def arrivals(self, *, has_tau: bool = True) -> FirstToFinish | None:
+        """Return the ``delays`` with which runs follow this clock; None if it does not decide who arrives."""
+        if not self._has_arrivals:
+            return None
+        return FirstToFinish(self._workers if has_tau else with_oldest_age(self._workers))
+
+    @cached_property
+    def _followed(self) -> FirstToFinish | None:
+        """The arrivals of the runs, if they are this clock's."""
+        delays = self._setup.options.get("delays")
+        return delays if isinstance(delays, FirstToFinish) and delays == self.arrivals() else None
 
     @cached_property
     def _on_trace(self) -> TraceCosts:
@@ -153,7 +195,7 @@ class RunClock:
                 "one time line for a trace, for links of unequal speed, or for sums of random compute times; "
                 "time_to() of the runs gives their seconds"
             )
-        if self._setup.options.get("delays") is not None:
+        if self._setup.options.get("delays") is not None and not self._followed:
             warn_of_ignored(DELAYS_AS_TAU)
         given = self._given if self._is_simulated or self._speeds.random else self._network.given
         return {"method": self._method, "hyper": self._hyper, **given}
@@ -182,7 +224,8 @@ class RunClock:
     def bits_per_step(self) -> float:
         """What a worker sends of the timed model in a late step."""
         bits = traffic(**self._traffic_arguments).up_per_step
-        return math.nan if bits is None else bits
+        used = 1 - timing(self._workers).dropped if self._followed else 1.0  # a dropped update was sent too
+        return math.nan if bits is None else bits / used
 
     @property
     def model_bytes(self) -> float:
@@ -190,6 +233,8 @@ class RunClock:
 
     def seconds(self, steps: np.ndarray) -> np.ndarray:
         """Return when each of these numbers of steps is done."""
+        if self._has_arrivals:  # the first rounds wait for the first updates
+            return np.array([timing(self._workers).seconds(count / self._steps_per_round) for count in steps])
         if self._recording is None:
             return self._on_constant_link(steps) if self._warm_up else steps * self._pace
         link = _link_of(self._given)
@@ -218,6 +263,8 @@ class RunClock:
         return self._on_constant_link(np.ones(1))[0]
 
     def _simulated_pace(self, changed: Mapping[str, float]) -> float:
+        if self._has_arrivals:
+            return timing(self._workers_on(changed)).pace / self._steps_per_round
         return timeline(self._method, self._hyper, **{**self._given, **changed}).seconds_per_step
 
     @cached_property
@@ -246,6 +293,8 @@ class RunClock:
     def describe_network(self, steps: float) -> Iterator[str]:
         """Yield sentences on all that the seconds of so many steps assume."""
         yield f"{MODELLED}{', '.join(self.list_assumptions())}."
+        if self._followed:
+            yield self._followed.describe_rounds()
         yield from self.remarks(steps)
 
     def list_assumptions(self, varied: Collection[str] = ()) -> list[str]:
@@ -297,11 +346,10 @@ class RunClock:
         if not isinstance(compressor, TwoWay | ByTensor | None):
             entries = entries_of(self._asked.get("size", units.FLOAT_BYTES * d))
             yield from (f"{warning}." for warning in Messages(compressor).warn_of_dimension(d, entries))
-        if self.is_asynchronous:
-            yield (
-                "Warning: these runs and bounds draw the workers uniformly, but the clock takes the first to finish. "
-                "So no seconds are proved, and `compare` gives truer simulated ones."
-            )
+        if self._followed:
+            yield from self._followed.warnings()
+        elif self.is_asynchronous:
+            yield f"Warning: {OTHER_ARRIVALS}."
         elif self._setup.options.get("delays") is not None:
             yield f"Warning: {DELAYS_AS_TAU}."
         if self._recording:

@@ -1,8 +1,8 @@
 """Tune the learning rate and the declared values of one experiment, by the search that ``compare`` makes for it.
 
 Its local steps, delay, compressor and batch stay as they are.  All that is tuned then leaves the price of a step alone,
-so the fewest steps are the fewest seconds on every network.  With a budget, the values give the best last loss or
-accuracy instead.
+so the fewest steps are the fewest seconds on every network.  Only asynchronous runs belong to one network, whose
+arrivals they follow.  With a budget, the values give the best last loss or accuracy instead.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from verify_rates._experiment.parts import as_run
 from verify_rates._experiment.record import FULL_PASS, Experiment, in_numbers, is_schedule
 from verify_rates._experiment.runs import TRIAL_RATE, missing_values
 from verify_rates._experiment.times import steps_per_round
+from verify_rates._pricing.arrivals import FirstToFinish
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, make_axes
 from verify_rates._pricing.settings import Choice
 from verify_rates._pricing.workload import DEFAULT_COMPUTE, default_size
@@ -92,7 +93,10 @@ def _tune_last_value(question: TuningQuestion, budget: Budget) -> TunedRuns:
         or runner.seconds_of_seed(entrant.task, fresh.settings, budget.steps) > DEAR_MEASURING_SECONDS
     ):
         return runs
-    timed = _time_within_budget(_make_entrant(question, question.measure), choice, gamma, budget.steps)
+    try:
+        timed = _time_within_budget(_make_entrant(question, question.measure), choice, gamma, budget.steps)
+    except UsageError:  # that error may need constants which the problem lacks, while its last loss needs none
+        return runs
     if timed.ending is not Ending.REACHED:
         return replace(runs, least_steps=budget.steps)
     return replace(runs, steps=timed.convergence.steps, interval=timed.convergence.interval)
@@ -169,6 +173,7 @@ def _make_entrant(question: TuningQuestion, measure: str) -> Entrant:
     options = {name: as_run(getattr(asked, name)) for name in ("engine", "topology", "sampled", "delays")}
     options["dtype"] = getattr(asked.dtype, "__name__", asked.dtype)
     seeds = asked.seeds if isinstance(asked.seeds, int | None) else len(asked.seeds)
+    arrivals = question.setup.options.get("delays")
     plan = Plan(
         make_axes(LATENCY, BANDWIDTH, None),
         network={"compute": DEFAULT_COMPUTE, "size": default_size(task.problem)},
@@ -178,6 +183,7 @@ def _make_entrant(question: TuningQuestion, measure: str) -> Entrant:
         training_seeds=SEARCH_SEEDS,  # at a constant learning rate, a loss stays noisy
         seed=asked.seed,
         batches=(asked._batches,),
+        workers=arrivals.workers if isinstance(arrivals, FirstToFinish) else None,
         most_rounds=math.ceil(question.max_steps / steps_per_round(question.setup)),
     )
     return Entrant.of(_make_entry(question), task, plan)
@@ -204,8 +210,10 @@ def _make_entry(question: TuningQuestion) -> Entry:
         if name not in left_open and (name in named or isinstance(value, int))
     }
     entry = read_with_any_names(method, values)
-    if entry.is_asynchronous:
-        raise UsageError("the steps of asynchronous workers depend on the network, so only `compare` tunes them.")
+    if entry.is_asynchronous and not isinstance(question.setup.options.get("delays"), FirstToFinish):
+        raise UsageError(
+            "asynchronous workers are tuned on a network's arrivals; give sampled, and a compute time for each worker."
+        )
     if isinstance(question.setup.compressor, TwoWay):
         raise UsageError("the tuner takes one compressor for both links.")
     # Only a text says which share of each tensor a compressor keeps.

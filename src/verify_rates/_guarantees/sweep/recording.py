@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import cast
 
 from verify_rates._experiment.costs import Meter
-from verify_rates._experiment.runs import is_random, run, setup_of
+from verify_rates._experiment.runs import follows_speeds, is_random, run, setup_of
 from verify_rates._guarantees.compared_errors import asks_for_last_value, choose_compared_errors
 from verify_rates._guarantees.given_rates import find_spread
 from verify_rates._guarantees.result import Guarantee, Guarantees
@@ -114,6 +114,8 @@ def _record_tuned_runs(timing: Timing, meter: Meter, given: Sequence[str]) -> Tu
         with keeping_runs():
             meter = Meter(run(answer.tuned), timing.clock)
     defaults = {name: value for name, value in setup.method.hyper._field_defaults.items() if name not in given}
+    if follows_speeds(tuning.question.asked):  # its tau follows the network
+        defaults.pop("tau", None)
     values = {**setup.hyper, **defaults, **runs.hyper}  # the bound may have chosen other values than the defaults
     low, high = runs.interval
     seeds = cast(int, runs.run.get("seeds", 0))

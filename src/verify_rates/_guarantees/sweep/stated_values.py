@@ -65,7 +65,7 @@ def state_surprising_values(records: Sequence[Record], names: Mapping[str, str])
 def _by_task(own: Sequence[Record], records: Sequence[Record], parts_of: Callable[[Record], list[str]]) -> str:
     """Join the parts of one rival.  If they differ between its tasks, each version names its task."""
     texts = {
-        ", ".join(name_place(record, records, left_out=record.setting.of_network)): join_with_and(parts_of(record))
+        ", ".join(name_place(record, records, left_out=record.setting.of_costs)): join_with_and(parts_of(record))
         for record in own
     }
     if len(set(texts.values())) == 1:

@@ -92,7 +92,7 @@ def choose_units(x: Units, settings: Collection[Setting]) -> list[str]:
 def _idle_quantities(setting: Setting, unit: str) -> set[str]:
     """Name the varied parts of the network that do not change this cost."""
     changes_bits = {"network", "size", "value_bits", "collective"} if unit == "bits" else set()
-    return set() if unit == "seconds" else setting.of_network - changes_bits
+    return set() if unit == "seconds" else setting.of_costs - changes_bits
 
 
 def _key_of_panel(setting: Setting, unit: str) -> tuple[object, ...]:

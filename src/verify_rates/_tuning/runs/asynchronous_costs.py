@@ -14,9 +14,10 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 
+from verify_rates._pricing.arrivals import MAX_AGE, with_oldest_age
 from verify_rates._pricing.axes import Link
 from verify_rates._pricing.costs import Costs
-from verify_rates._pricing.settings import BUFFER, POWERS_OF_TWO, Choice, Settings, batches_of
+from verify_rates._pricing.settings import BUFFER, Choice, Settings, batches_of
 from verify_rates._tuning.question.entries import DELAY
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
@@ -25,8 +26,6 @@ from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWork
 from verify_rates.theory._timeline.asynchronous.work import asynchronous, work_of
 from verify_rates.theory._timeline.question import asked
 from verify_rates.theory._timeline.random_pace import RandomTimes
-
-MAX_AGE = POWERS_OF_TWO[-1]  # a run keeps at most so many earlier models, unless the user asks for more
 
 
 class AsynchronousCosts(Costs):
@@ -37,6 +36,8 @@ class AsynchronousCosts(Costs):
 
     With ``reweights``, the server weighs each update by how seldom its worker arrives.  A ``Choice`` has the tuned
     settings, such as K and the batch, and ``complete`` adds the other hyper-parameters.
+
+    The ``given`` workers of an experiment take the place of the network, since nothing is tuned that changes them.
     """
 
     def __init__(
@@ -48,18 +49,20 @@ class AsynchronousCosts(Costs):
         link: Link,
         has_tau: bool,
         reweights: bool,
+        given: AsynchronousWorkers | None = None,
     ) -> None:
         super().__init__(method, network, complete)
         self._times = times
         self._link = link
         self._has_tau = has_tau
         self._reweights = reweights
+        self._given = given
         self._workers: dict[tuple[Link, Choice], AsynchronousWorkers] = {}
 
     def workers(self, settings: Settings) -> AsynchronousWorkers:
         """Return the workers whose time line gives a run with these settings its updates and their ages."""
         workers = self._workers_on(self._link, Choice(settings))
-        return workers if self._has_tau else workers._replace(tau=timing(workers).oldest)
+        return workers if self._has_tau else with_oldest_age(workers)
 
     def timing(self, link: Link, choice: Choice) -> Timing:
         """Simulate the time line, for the seconds of a round and the ages of the updates."""
@@ -67,6 +70,8 @@ class AsynchronousCosts(Costs):
 
     def _workers_on(self, link: Link, choice: Choice) -> AsynchronousWorkers:
         """Return the workers with their compute and transfer times on this network."""
+        if self._given:
+            return self._given._replace(buffer=int(choice[BUFFER]))  # a probe waits for all workers
         if (link, choice) not in self._workers:
             if self.warm_up(choice).steps:
                 raise Unsupported(f"the asynchronous time line of {self._method.name}: it has a warm-up")

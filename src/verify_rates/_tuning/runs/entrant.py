@@ -164,6 +164,7 @@ class Entrant:
             link=self.link or self.plan.links[0],
             has_tau=DELAY in {*self.entry.fixed, *self.entry.lists},
             reweights=self.entry.reweights,
+            given=self.plan.workers,
         )
 
     def costs_with(self, complete: Callable[[Choice], Settings]) -> Costs:

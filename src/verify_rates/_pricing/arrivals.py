@@ -1,0 +1,71 @@
+"""The arrivals of asynchronous runs whose network gives the workers' speeds.
+
+A round takes the updates that are finished first.  So the network decides who arrives, and how old an update is.
+Runs that are timed on it must take the same arrivals, or a slow worker would deliver its data at no cost.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+
+import numpy as np
+
+from verify_rates._pricing.number_formats import format_range, format_two_digits
+from verify_rates._support.lists import counted
+from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers, Seed, timing
+from verify_rates.theory._timeline.stragglers import varies
+
+MAX_AGE = 1024  # a run keeps at most so many earlier models, unless the user asks for more
+UNEVEN = 1.1  # between the workers' fractions of the updates; a smaller factor is not worth a word
+
+
+def has_speeds(network: Mapping[str, object]) -> bool:
+    """Return whether the network has a time for each worker, random times, or links of their own speeds."""
+    compute = network.get("compute")
+    return isinstance(compute, list | tuple) or varies(compute) or network.get("relative_bandwidth") is not None
+
+
+def with_oldest_age(workers: AsynchronousWorkers) -> AsynchronousWorkers:
+    """Choose the tau at which next to no update is dropped."""
+    return workers._replace(tau=timing(workers._replace(tau=MAX_AGE)).oldest)
+
+
+def are_uneven(workers: AsynchronousWorkers, shares: np.ndarray) -> bool:
+    """Workers with the same distribution of times and the same links differ by chance alone."""
+    times = workers.times.distribution
+    is_by_chance = varies(times) and len(set(times)) == 1 and len(set(workers.times.bandwidths)) <= 1
+    return not is_by_chance and bool(shares.max() >= UNEVEN * shares.min())
+
+
+@dataclass(frozen=True)
+class FirstToFinish:
+    """The ``delays`` of such a run.  Unlike a plain function, it can be compared, and it can be the key of a cache."""
+
+    workers: AsynchronousWorkers
+
+    def __call__(self, seed: Seed, rounds: int) -> np.ndarray:
+        return self.workers.ages(seed, rounds)
+
+    def describe_rounds(self) -> str:
+        workers = self.workers
+        if workers.buffer == workers.n:
+            return "A round waits for all workers, so no update is stale."
+        return (
+            f"A round takes the first {workers.buffer} of {workers.n} updates. "
+            f"Their mean age is {format_two_digits(timing(workers).mean_age)} rounds, and tau is {workers.tau}."
+        )
+
+    def warnings(self) -> Iterator[str]:
+        """Yield what the runs lose of the slow workers' data."""
+        found = timing(self.workers)
+        if found.dropped:
+            yield (
+                f"Warning: {format_two_digits(100 * found.dropped)} % of the updates are older than "
+                f"tau = {self.workers.tau}, and are paid for but dropped."
+            )
+        if absent := int(np.sum(found.shares == 0)):
+            yield f"Warning: the data of {counted(absent, 'slow worker')} never reach the model."
+        elif are_uneven(self.workers, found.shares):
+            percents = format_range((100 * found.shares).tolist(), format_two_digits)
+            yield f"Warning: fast workers' data weigh more, since a worker gives {percents} % of the updates."
