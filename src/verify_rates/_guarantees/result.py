@@ -323,6 +323,11 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
     def _has_proofs(self) -> bool:
         return all(one._has_proofs for one in self._answers.values())
 
+    @property
+    def _without_untuned_runs(self) -> Guarantees:
+        """What a view of the tuned runs reads.  See ``deferred_runs``."""
+        return self
+
     def _finish_tunings(self) -> list[TunedRuns]:
         return [one._tuning.runs for one in self.values() if one._tuning]
 
@@ -375,11 +380,13 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         ``bounds=True`` adds the proved bounds that are on the same error, and ``xscale`` is "linear" or "log".
         """
         options: dict = {"x": x, "bounds": bool(bounds), "xscale": xscale, "style": style}
-        return self._draw(lambda answers: views._drawn_by("_ERRORS", answers, path, **options), path)
+        return self._draw(
+            lambda answers: views._drawn_by("_ERRORS", answers._without_untuned_runs, path, **options), path
+        )
 
     def latex(self, *, labels: Sequence[str] | Mapping[str, str] | None = None) -> Latex:
         """A bare table of the tuned and the proved costs, or of the last values.  It fits a column without packages."""
-        return cast("Latex", views._derived("_guarantees", "_TABLES", self, labels))
+        return cast("Latex", views._derived("_guarantees", "_TABLES", self._without_untuned_runs, labels))
 
     def caption(
         self,
@@ -398,8 +405,9 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         With ``setup=False``, a caption only says what is shown, and keeps the warnings.  The task, the values and the
         network then belong in the paper's text, for which ``of="setup"`` writes a paragraph.
         """
+        answers = self if of == "plot" else self._without_untuned_runs
         return cast(
-            "Caption", views._derived("_guarantees", "_CAPTIONS", self, x, labels, of, bool(bounds), bool(setup))
+            "Caption", views._derived("_guarantees", "_CAPTIONS", answers, x, labels, of, bool(bounds), bool(setup))
         )
 
     def details(self) -> str:
@@ -408,11 +416,11 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
 
     def to_csv(self, path: str | Path) -> Path:
         """Write the rows of :meth:`to_frame`.  This needs no pandas."""
-        return cast(Path, views._derived("_guarantees", "_FILES", self, path))
+        return cast(Path, views._derived("_guarantees", "_FILES", self._without_untuned_runs, path))
 
     def to_frame(self) -> DataFrame:
         """A DataFrame with each setting's values, verdict and times; without pandas, a list of dicts."""
-        rows = views._derived("_guarantees", "_ROWS", self)
+        rows = views._derived("_guarantees", "_ROWS", self._without_untuned_runs)
         try:
             return importlib.import_module("pandas").DataFrame(rows, index=list(self))
         except ImportError:
@@ -423,7 +431,7 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         return cast(dict, views._derived("_guarantees", "_DATA", self))
 
     def __repr__(self) -> str:
-        return str(views._derived("_guarantees", "_TEXTS", self))
+        return str(views._derived("_guarantees", "_TEXTS", self._without_untuned_runs))
 
     def _repr_html_(self) -> str:
-        return str(views._derived("_guarantees", "_CELLS", self))
+        return str(views._derived("_guarantees", "_CELLS", self._without_untuned_runs))

@@ -12,6 +12,7 @@ from scipy import special
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import is_random, run, setup_of
+from verify_rates._experiment.times import steps_per_round
 from verify_rates._guarantees.choices import SEEDS
 from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.sweep.record import LastValue, Tuned
@@ -33,22 +34,26 @@ def find_last_values(answer: Guarantee, asked: Experiment, tuned: Tuned | None) 
         runs = answer.history if asked.measure is None else answer._as_asked
         return _summarise(runs, is_untuned=bool(asked._open_rate))
     if "last values" not in answer._memory:  # it serves all networks
-        answer._memory["last values"] = _summarise(_run_tuned(answer, asked, tuned), is_untuned=False)
+        answer._memory["last values"] = _summarise(_run_tuned(answer, asked), is_untuned=False)
     return cast(Mapping[str, LastValue], answer._memory["last values"])
 
 
-@keeping_runs()
-def _run_tuned(answer: Guarantee, asked: Experiment, tuned: Tuned) -> History:
-    """Run the tuned values for the given steps, on seeds that have not chosen them."""
+def plan_last_runs(answer: Guarantee, asked: Experiment) -> Experiment:
+    """Return the experiment that runs the tuned values for the given steps, on seeds that have not chosen them."""
     assert answer._tuning is not None and asked.steps is not None
     experiment = answer._tuning.best_experiment(answer.experiment)
-    seeds = min(tuned.seeds, SEEDS) if asked.seeds is None else tuned.seeds
+    seeds = min(cast(int, experiment.seeds), SEEDS) if asked.seeds is None else experiment.seeds
     measure = experiment.measure if asked.measure is None else asked.measure
-    return run(
-        replace(
-            experiment, steps=asked.steps, every=math.ceil(asked.steps / RECORDS), seeds=max(seeds, 1), measure=measure
-        )
-    )
+    period = steps_per_round(setup_of(answer.history)) if asked.sampled else 1  # within a round, all would compute
+    every = period * math.ceil(asked.steps / period / RECORDS)
+    return replace(experiment, steps=asked.steps, every=every, seeds=seeds, measure=measure)
+
+
+@keeping_runs()
+def _run_tuned(answer: Guarantee, asked: Experiment) -> History:
+    experiment = plan_last_runs(answer, asked)
+    were_checked = answer.experiment.seed == experiment.seed  # a sweep without bounds has no other runs
+    return answer._as_asked if were_checked else run(experiment)
 
 
 def _summarise(runs: History, *, is_untuned: bool) -> dict[str, LastValue]:

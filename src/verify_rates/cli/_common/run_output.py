@@ -150,7 +150,8 @@ class Output:
             answers.to_csv(self.csv)
         if not self.as_json:
             self._print(answers)
-        for warning in dict.fromkeys(text for one in answers.values() for text in warnings_on_runs(one.history)):
+        shown = answers._without_untuned_runs.values()
+        for warning in dict.fromkeys(text for one in shown for text in warnings_on_runs(one.history)):
             say(warning)
         covered = None
         try:
