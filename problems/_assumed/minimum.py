@@ -44,7 +44,7 @@ def find_faults(survey: Survey, assumed: Assumed) -> Iterator[str]:
 def _of_first_gap(survey: Survey, F0: float) -> Iterator[str]:
     x0, gradient = survey.x0, survey.mean_gradient(survey.x0)
     lower = survey.points.get(MINIMISER, x0 - gradient / (survey.slope or math.inf))
-    fall = survey.value(x0) - survey.value(lower)
+    fall = survey.value(x0) - min(survey.value(lower), survey.constants.f_star[1])
     if fall - _rounding_of_value(survey, x0) - _rounding_of_value(survey, lower) > (1 + SLACK) * F0:
         yield describe_fault("F0", F0, f"f falls by {fall:.4g} from the start")
 

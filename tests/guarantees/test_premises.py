@@ -18,6 +18,7 @@ from verify_rates._guarantees import assumptions, choices, noise_choice, run_bud
 from verify_rates._guarantees.premises import compressors, graphs, replay
 from verify_rates._guarantees.premises.certificate import Premises
 from verify_rates._guarantees.result import Guarantee
+from verify_rates._guarantees.timing import Timing
 from verify_rates._pricing.run_seconds import RunClock
 from verify_rates.cli import main
 from verify_rates.problems.families.quadratic import Quadratic
@@ -48,7 +49,12 @@ def require_refuted(answer, name):
 
 def scale(monkeypatch, owner, name, factor):
     right = getattr(owner, name)
-    monkeypatch.setattr(owner, name, lambda *arguments, **options: factor * right(*arguments, **options))
+
+    def wrong(*arguments, **options):
+        value = right(*arguments, **options)
+        return None if value is None else factor * value
+
+    monkeypatch.setattr(owner, name, wrong)
 
 
 def declare_small_L(monkeypatch):
@@ -278,6 +284,7 @@ def test_a_name_alone_rewrites_no_method():
         (Rate, "rounds_to", "above the target"),
         (Rate, "bound", "its curve"),
         (Guarantee, "_proved_steps", "above the target"),
+        (Timing, "seconds", "priced"),
         (RunClock, "seconds_after", "priced"),
         (RunClock, "_on_constant_link", "priced"),
     ],

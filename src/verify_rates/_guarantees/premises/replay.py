@@ -203,15 +203,16 @@ def _mean_square(rows: np.ndarray) -> float:
 
 def _plan_of(setup: Setup) -> Plan:
     """The plan has the step as the runs take it, with its sampled means."""
+    sampled = cast("int | None", setup.options.get("sampled"))
     plan = make_plan(
-        setup.method,
+        setup.method.as_written() if sampled else setup.method,  # the sampling wraps it
         setup.problem,
         setup.hyper,
         steps=PLANNED_STEPS,
         compressor=setup.compressor,
         topology=setup.topology,
         x0=setup.x0,
-        sampled=cast("int | None", setup.options.get("sampled")),
+        sampled=sampled,
         delays=None if setup.options.get("delays") is None else "any",
     )
     return replace(plan, method=plan.method.as_written())
