@@ -1,6 +1,7 @@
 """Work that lasts shows a bar in a terminal and in a notebook, and none in a pipe."""
 
 import io
+import pkgutil
 import sys
 import time
 
@@ -50,6 +51,30 @@ def test_the_bar_leaves_before_an_answer_is_printed(quick, monkeypatch):
         wait_for("working", screen)
         sys.stdout.write("the answer\n")
     assert f"{ERASE_LINE}the answer\n" in screen.getvalue()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("slow_part", "rate", "result"),
+    [
+        ("_guarantees.job.Job._check", {"lr": 1}, "gd: after 9 steps, the function gap is"),
+        ("_tuning.pending._tune", {}, "gd reaches the target in"),
+    ],
+)
+def test_a_result_is_shown_while_the_next_one_takes_long(slow_part, rate, result, quick, monkeypatch):
+    calls, work = [], pkgutil.resolve_name(f"verify_rates.{slow_part}")
+
+    def wait_in_second_call(*arguments):
+        if calls:
+            wait_for(result, screen)
+        calls.append(arguments)
+        return work(*arguments)
+
+    monkeypatch.setattr(f"verify_rates.{slow_part}", wait_in_second_call)
+    monkeypatch.setattr(sys, "stderr", screen := Terminal())
+    e = vr.Experiment("gd", "quadratic(n=2)", rate, steps=9, engine="numpy")
+    answer = str(vr.guarantee(e, over={"method": ["gd", "local_sgd(H=3)"]}, prove=False, jobs=1))
+    assert len(calls) == 2 and result not in answer and screen.getvalue().endswith(ERASE_LINE)
 
 
 def test_a_pipe_gets_no_bar(quick, capsys):

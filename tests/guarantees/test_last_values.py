@@ -146,3 +146,13 @@ def test_last_values_stand_beside_what_their_steps_have_cost(methods, network, t
     assert (title in str(answers)) == ("spent" in answers.latex()) == bool(costs)
     assert ("of these steps" in answers.caption(of="latex")) == bool(costs)
     assert not costs or rows == costs
+
+
+def test_the_concentration_of_a_split_has_its_name_and_the_legend_stands_above_the_panel():
+    problem = "logistic(data=digits, samples=100, shards=dirichlet)"
+    e = vr.Experiment("fedavg(lr=0.1)", problem, workers=2, steps=2, measure="loss", engine="numpy")
+    figure = vr.guarantee(e, over={"problem.alpha": [1, 10]}, prove=False).plot(x="problem.alpha")
+    figure.draw_without_rendering()
+    (panel,) = figure.axes
+    assert panel.get_xlabel() == "Dirichlet concentration"
+    assert panel.title.get_window_extent().y1 <= panel.get_legend().get_window_extent().y0 < figure.bbox.y1

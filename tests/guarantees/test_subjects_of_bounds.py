@@ -6,11 +6,14 @@ import re
 import pytest
 
 import verify_rates as vr
+from verify_rates._tuning import pending
+from verify_rates._tuning.tuned_runs import TunedRuns
 
 pytestmark = pytest.mark.slow
 HELD_OUT = "logistic(data=digits, samples=100, lam=0.1, batch=16, held_out=0.2)"
 ACCURACY = {"measure": "held_out_accuracy", "target": "99%"}
 SMALL = {"workers": 2, "seeds": 2, "engine": "numpy"}
+ALPHA = "\N{GREEK SMALL LETTER ALPHA}"
 GAP = "10 % of the initial function gap"
 
 
@@ -18,6 +21,7 @@ def words(text):
     return " ".join(str(text).split())
 
 
+@pytest.mark.in_turns
 def test_every_output_names_the_momentum_that_the_bound_has_switched_off():
     e = vr.Experiment("dgc", "logistic(lam=0.1, batch=16)", compressor="topk:50%", **SMALL)
     answers = vr.guarantee(e, over={"method": ["dgc"]}, tune=False, covered_run=False, jobs=1)
@@ -30,6 +34,21 @@ def test_every_output_names_the_momentum_that_the_bound_has_switched_off():
         assert "β = 0" in answers.caption(of="latex", setup=setup)
         assert "β = 0" in answers.caption("steps", of="plot", setup=setup)
     assert "1 settings" not in str(answers)
+
+
+@pytest.mark.parametrize("alpha", [16, 1])
+def test_a_tuned_value_that_changes_the_method_is_named_beside_its_time_and_its_bound(alpha, monkeypatch):
+    tuned = TunedRuns(12, (12, 12), {"gamma": 0.1, "alpha": alpha}, {"steps": 20, "every": 2, "seeds": 1, "seed": 0})
+    monkeypatch.setattr(pending, "_tune", lambda _: tuned)
+    e = vr.Experiment("fedavg", "quadratic(n=2, mu=0.5)", measure="distance", engine="numpy")
+    answers = vr.guarantee(e, over={"method": ["fedavg"]}, tune=True)
+    are_named = [
+        f"FedAvg uses the tuned server learning rate {ALPHA} = 16" in answers.caption(of="plot_errors", setup=False),
+        "bound is for the server learning rate alpha = 1 (not the tuned 16)" in words(answers),
+        f"{ALPHA} = 1 (not the tuned 16)" in answers.caption(of="latex", setup=False),
+        f"(proved for {ALPHA} = 1)" in answers.latex().markdown,
+    ]
+    assert are_named == [alpha != 1] * 4
 
 
 @pytest.mark.parametrize(("method", "options"), [("gd", {}), ("gtopk(lr=0.5)", {"compressor": "topk:50%", "steps": 9})])

@@ -27,6 +27,11 @@ from verify_rates.solvers._losses import ACCURACY, rises
 from verify_rates.solvers.methods._remarks import Remark
 
 HINT = "; the problem's option"  # opens the part of a fact that is advice
+TESTED = {
+    Verdict.PASSED: "the runs agree with a proved bound",
+    Verdict.CONTRADICTED: "the check is contradicted",
+    Verdict.INCONCLUSIVE: "the test of its bound is inconclusive",
+}
 MODEL = "The prediction comes from a quadratic model at the minimiser, and is no bound."
 ROUGH = "Warning: the model only approximates this biased compressor, so runs may be much slower than predicted."
 
@@ -136,7 +141,8 @@ def describe_briefly(answer: Guarantee, *, awaits_tuning: bool) -> str:
         last_value = _describe_last_value(runs, next(iter(runs.values)))
         clauses.append(f"after {runs.steps[-1]:,} steps, {last_value}")
     if answer._has_proofs and not answer.claim:  # a claim still awaits its search
-        clauses.append(f"the test of its bound is {answer.verdict}" if leading.ok else "it has no bound")
+        is_tested = leading.ok or answer.verdict is Verdict.CONTRADICTED
+        clauses.append(TESTED[answer.verdict] if is_tested else "it has no bound")
     return "; ".join(clauses)
 
 

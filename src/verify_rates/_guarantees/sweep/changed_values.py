@@ -10,17 +10,18 @@ from collections.abc import Iterator, Mapping
 
 from verify_rates._experiment.caveats import Caveat, Kind
 from verify_rates._experiment.record import LEARNING_RATES, Experiment
-from verify_rates._experiment.runs import missing_values
+from verify_rates._experiment.runs import usual_number
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._support.lists import join_with_and
-from verify_rates.solvers._hyper.open_values import follows_sample, title_of
+from verify_rates.solvers._hyper.open_values import follows_sample, title_of, values_without_default
 from verify_rates.theory._typeset.captions import format_value
 
 NEUTRAL = (0, 1)  # a weight or a rate with such a value switches its part of the step off
 
 
 def _defaults_of(experiment: Experiment) -> Mapping[str, object]:
-    return experiment._method.hyper._field_defaults | missing_values(experiment)
+    usual = values_without_default(experiment._method)
+    return experiment._method.hyper._field_defaults | {name: usual_number(experiment, usual[name]) for name in usual}
 
 
 def _switches(value: object, other: object) -> bool:
