@@ -228,7 +228,7 @@ def _of_parts(source: str, parts: Sequence[_Part], chosen: Chosen, purpose: Purp
     index = [j for j, part in enumerate(parts) if part.kind == "index"]
     names = ["" if j in index and part.name in in_columns else part.name for j, part in enumerate(parts)]
     arrays = [part.values for part in parts]
-    roles = roles_of(source, names, *chosen, index, is_test=purpose.is_test)
+    roles = roles_of(source, names, *chosen, index, purpose=purpose)
     if len(set(map(len, arrays))) > 1:
         lengths = ", ".join(f"{part.name} has {len(part.values)}" for part in parts)
         raise UsageError(f"the arrays of {source} need one row for each sample, but {lengths}.")
@@ -258,7 +258,8 @@ def _of_parts(source: str, parts: Sequence[_Part], chosen: Chosen, purpose: Purp
     y, classes = as_labels(source, arrays[roles.label])
     features = tuple(names[j] for j in numeric) if A.shape[1] == len(numeric) else ()
     distinct = [j for j in roles.row_names if not names[j] or len(set(map(str, arrays[j]))) == len(y)]
-    account = account_of_columns(list(map(str, parts)), roles, distinct).beside(_account_of_rows(source, is_complete))
+    account = account_of_columns(list(map(str, parts)), roles, distinct, purpose)
+    account = account.beside(_account_of_rows(source, is_complete))
     single = [(names[j], block) for j, block in zip(numeric, blocks, strict=True) if block.shape[1] == 1]
     if not purpose.is_test:
         account = account.beside(*(doubts_about([name], block, chosen.client) for name, block in single))

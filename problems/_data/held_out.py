@@ -99,7 +99,7 @@ def _purpose_beside(training: Dataset, *, shares_source: bool) -> Purpose:
         shares_source=shares_source,
         words=tuple(name.casefold() for name in training.categories),
         numbers=tuple(name.casefold() for name in numbers),
-        has_header=not re.fullmatch(r"column \d+", training.label),
+        has_header=not any(re.fullmatch(r"column \d+", name) for name in (training.label, *numbers[:1])),
     )
 
 
@@ -164,11 +164,15 @@ def _with_columns(test: Dataset, training: Dataset) -> Dataset:
     places = {name: k for k, name in enumerate(training.columns)}
     if len(places) < len(training.columns) or len(set(test.columns)) < len(test.columns):
         raise UsageError("two columns have the same name, so held_out needs those of the training data in their order.")
+    width, of_test = len(places), [name for name in test.columns if name.startswith(of_words)]
+    spellings = _other_spellings(of_test, [name for name in training.columns if name.startswith(of_words)])
+    places |= {name: places[usual] for name, usual in spellings.items()}
     old = [k for k, name in enumerate(test.columns) if name in places]
     new = [places[test.columns[k]] for k in old]
-    moved = test.A @ sparse.csr_array((np.ones(len(old)), (old, new)), shape=(len(test.columns), len(places)))
+    moved = test.A @ sparse.csr_array((np.ones(len(old)), (old, new)), shape=(len(test.columns), width))
     unseen = [repr(name) for name in test.columns if name not in places]
     account = test.account.warning(*[f"the training data lack {listed(unseen)}, so it has no feature"] * bool(unseen))
+    account = account.warning(*(f"{name!r} is read as {usual!r}" for name, usual in spellings.items()))
     return replace(test, A=dataset(test.name, moved, test.y).A, columns=training.columns, account=account)
 
 
@@ -199,12 +203,12 @@ def _with_labels(test: Dataset, training: Dataset, positive: str | float | None)
     return replace(test, y=y, account=test.account.warning(*doubts))
 
 
-def _other_spellings(names: Sequence[str], classes: Sequence[str]) -> dict[str, str]:
-    """Return the class for each name that differs from just one in capitals or dots, as '>50K.' in UCI's adult.test."""
+def _other_spellings(names: Sequence[str], words: Sequence[str]) -> dict[str, str]:
+    """Return the word for each name that differs from just one in capitals or dots, as '>50K.' in UCI's adult.test."""
     by_spelling: dict[str, list[str]] = {}
-    for one in classes:
+    for one in words:
         by_spelling.setdefault(plain_spelling(one), []).append(one)
-    alike = {name: by_spelling.get(plain_spelling(name), []) for name in names if name not in classes}
+    alike = {name: by_spelling.get(plain_spelling(name), []) for name in names if name not in words}
     return {name: usual[0] for name, usual in alike.items() if len(usual) == 1}
 
 

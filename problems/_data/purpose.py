@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import NamedTuple
 
 
@@ -25,6 +26,11 @@ class Purpose(NamedTuple):
         """None if only the cells can tell."""
         name = column.casefold()
         return name in self.words if name in self.words or name in self.numbers else None
+
+    def finds_all_in(self, columns: Iterable[str]) -> bool:
+        """Whether the training data name their features, and all are among these columns."""
+        names = {*self.words, *self.numbers}
+        return self.has_header and bool(names) and names <= {column.casefold() for column in columns}
 
     @property
     def other_set(self) -> str:

@@ -11,6 +11,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError, found
 from verify_rates.problems._data.features import looks_like_an_id
+from verify_rates.problems._data.purpose import TRAINING, Purpose
 from verify_rates.problems._data.usage_report import DROPPED, Account, account_of
 
 Column = str | int | None  # its name, its number from 1, "first" or "last"; None looks for a usual name
@@ -31,6 +32,7 @@ class Roles(NamedTuple):
     features: list[int]
     dropped: list[int]
     row_names: list[int]
+    extra: list[int]  # columns of test data that the training data lack
 
 
 def roles_of(
@@ -41,14 +43,14 @@ def roles_of(
     drop: Columns = None,
     index: Collection[int] = (),
     *,
-    is_test: bool = False,
+    purpose: Purpose = TRAINING,
 ) -> Roles:
     """``client=False`` says that no column holds the clients.  The places ``index`` are never features.
 
-    Test data may lack the named columns that training leaves out.
+    Test data may lack the named columns that training leaves out, and may have further ones.
 
     >>> roles_of("visits.csv", ["id", "Client ID", "age", "note", "y"], None, None, drop="note")
-    Roles(label=4, client=1, features=[2], dropped=[3], row_names=[0])
+    Roles(label=4, client=1, features=[2], dropped=[3], row_names=[0], extra=[])
     """
     columns = [name for j, name in enumerate(names) if j not in index]  # an index comes last, and has no number
 
@@ -56,7 +58,7 @@ def roles_of(
         return _place(source, names if str(column) in names else columns, option, column)
 
     def is_lacking(column: Column) -> bool:
-        if not is_test or not isinstance(column, str):
+        if not purpose.is_test or not isinstance(column, str):
             return False
         try:
             place("drop", column)
@@ -78,7 +80,9 @@ def roles_of(
         raise UsageError(f"the column {names[j]!r} of {source} is the label or the client, so it cannot be dropped.")
     others = [j for j in kept if j not in (target, holder)]
     row_names = [j for j in others if j in index or (j == 0 and names[0].lower() in _ROW_NAMES)]
-    return Roles(target, holder, [j for j in others if j not in row_names], dropped, row_names)
+    features = [j for j in others if j not in row_names]
+    extra = [j for j in features if purpose.holds_words(names[j]) is None] if purpose.finds_all_in(names) else []
+    return Roles(target, holder, [j for j in features if j not in extra], dropped, row_names, extra)
 
 
 def each_of(columns: Columns, names: Collection[str]) -> list[str | int]:
@@ -94,14 +98,15 @@ def each_of(columns: Columns, names: Collection[str]) -> list[str | int]:
     return [int(part) if part.isdecimal() else part for part in map(str.strip, columns.split("|"))]
 
 
-def account_of_columns(parts: Sequence[str], roles: Roles, distinct: Collection[int]) -> Account:
+def account_of_columns(parts: Sequence[str], roles: Roles, distinct: Collection[int], purpose: Purpose) -> Account:
     """``parts`` name the columns in a sentence.  Those at the places ``distinct`` have another value in every row."""
     counts = Counter(parts)
     parts = [part if counts[part] == 1 else f"{part} in place {j + 1}" for j, part in enumerate(parts)]
     used = [parts[j] for j in (roles.label, roles.client, *roles.features) if j is not None]
     reasons = {parts[j]: DROPPED for j in roles.dropped}
     reasons |= {parts[j]: "it names the rows" for j in roles.row_names if j in distinct or roles.client is not None}
-    return account_of(parts, used, reasons, "if it names the clients, give the option client=NAME")
+    advice = "no such feature is trained" if purpose.is_test else "if it names the clients, give the option client=NAME"
+    return account_of(parts, used, reasons, advice)
 
 
 def doubts_about(names: Sequence[str], A: np.ndarray, client: Column) -> Account:

@@ -120,7 +120,7 @@ def samples_in(
     if further := {name: value for name, value in (partition or {}).items() if name not in names}:
         names = [*names, *further]
         rows = [(line, [*cells, *further.values()]) for line, cells in rows]
-    roles = roles_of(str(file.path), names, label, client, drop, is_test=purpose.is_test)
+    roles = roles_of(str(file.path), names, label, client, drop, purpose=purpose)
     target, holder, features = roles.label, roles.client, roles.features
     naming = [j for j in (holder, *roles.row_names) if j is not None]
     while len(rows) > 1 and any(_TOTAL.fullmatch(rows[-1][1][j]) for j in naming):
@@ -134,9 +134,9 @@ def samples_in(
     distinct = [j for j in roles.row_names if len({cells[j] for _, cells in rows}) == len(rows)]
     parts = [f"the column {name!r}" if name else f"column {j + 1}" for j, name in enumerate(names)]
     used = [line for line, _ in rows] + [first_line] * has_header
-    account = account_of_columns(parts, roles, distinct)
+    account = account_of_columns(parts, roles, distinct, purpose)
     account = account.beside(account_of_lines(os.path.basename(file.path), found, used, reasons))
-    no_numbers = {*naming, *roles.dropped, *unusable}
+    no_numbers = {*naming, *roles.dropped, *roles.extra, *unusable}
     ids = frozenset(() if holder is None else (cells[holder] for _, cells in rows))
     rows = [(line, ["" if j in no_numbers else cell for j, cell in enumerate(cells)]) for line, cells in rows]
     mark = _decimal_mark(file, rows, separator)

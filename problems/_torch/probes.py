@@ -163,5 +163,6 @@ def derivative(of: torch.Tensor, by: torch.Tensor, along: torch.Tensor | None = 
     """Return it as a tensor like ``by``, with 0 for NaN."""
     slope = None
     if of.requires_grad and by.requires_grad:
-        (slope,) = called("the backward pass", torch.autograd.grad, of, by, along, retain_graph=True, allow_unused=True)
+        total = of if along is None else (of * along).sum()  # as an argument of grad, it would import SymPy
+        (slope,) = called("the backward pass", torch.autograd.grad, total, by, retain_graph=True, allow_unused=True)
     return torch.zeros_like(by) if slope is None else slope.nan_to_num()

@@ -145,12 +145,19 @@ def test_the_other_set_shows_from_where_a_libsvm_file_counts(tmp_path, caplog, f
         (TRAINING, "age,home,y\n7,rent,no\n", "", [[7, 0, 0, 1]]),
         ("1,own,a,no\n2,own,b,yes\n3,rent,a,no\n4,rent,b,no\n", "7,own,b,no\n", "(label=last)", [[7, 1, 0, 0, 1]]),
         ("d,y\n" + "fwd,0\nrwd,1\n4wd,0\n" * 2, "d,y\n4wd,0\n4wd,1\n", "", [[1, 0, 0]] * 2),
+        (TRAINING, "age,home,y\n7,Rent.,no\n8,rent,no\n", "", [[7, 0, 0, 1], [8, 0, 0, 1]]),
         ("id,a,note,y\n1,5,x,0\n2,6,x,1\n", "a,note,y\n7,x,0\n", "(drop=id|note)", [[7]]),
     ],
-    ids=["one word", "no header", "words that begin with digits", "one of the dropped columns"],
+    ids=["one word", "no header", "words that begin with digits", "another spelling", "one of the dropped columns"],
 )
 def test_the_training_table_decides_what_a_column_is(files, training, test, options, rows):
     assert dense(files(training, test, of_data=options)._test.A).tolist() == rows
+
+
+def test_columns_that_only_the_test_data_have_are_left_out_and_named(files, caplog):
+    problem = files("a,y\n1,0\n3,1\n", "a,seen,note,y\n5,1.2.2020,,0\n6,3.4.2020,,1\n")
+    assert dense(problem._test.A).tolist() == [[5], [6]]
+    assert "the column 'seen' and the column 'note' are left out" in caplog.text
 
 
 def test_a_word_in_a_column_of_numbers_is_named(files):
@@ -229,7 +236,6 @@ def test_labels_that_may_be_no_classes_get_a_warning(caplog):
     [
         (TRAINING, "age,y\n1,no\n2,yes\n", "lacks the column 'home'"),
         ("a,b,y\n1,2,0\n3,4,1\n", "a,c,y\n1,2,0\n3,4,1\n", "lacks the column 'b'"),
-        ("a,y\n1,0\n3,1\n", "a,c,y\n1,2,0\n3,4,1\n", "has the column 'c'"),
         ("a,y\n1,0\n3,1\n", "a,y\n1,-1\n3,1\n", "has the label '-1', but those of train.txt are '0' and '1'"),
         ("a,b,y\n1,2,-1\n3,4,1\n", "1 3:1\n", "must fit the 2 features"),
         ("a,b,y\n1,2,-1\n3,4,1\n", "1 0:1 2:1\n", "must fit the 2 features"),
