@@ -8,6 +8,7 @@ entropy, that is asked in its place, since smoothing and class weights blur the 
 from __future__ import annotations
 
 import itertools
+import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
@@ -23,6 +24,7 @@ UNCOUNTED = -1
 MAIN_NAMES = ("logits", "out", "output", "main")  # among several heads, the first of these is the model's answer
 CLEARLY_HEAVIER = 1.2  # or else the head that weighs so many times more in the loss than any other
 SQUASHING = {"sigmoid", "log_sigmoid", "softplus", "exp", "soft_margin_loss", "multilabel_soft_margin_loss"}
+RESHAPING = re.compile("^(Unsafe)?(View|Reshape|Squeeze|Unsqueeze|Select|Slice|Permute|Transpose|Clone|ToCopy)")
 SLOPE_RTOL = 0.02  # two roundings in bfloat16
 NO_CLASSES = "its loss pairs no output with labels of classes"
 
@@ -62,23 +64,29 @@ def read_key(prober: Prober, seed: int = 0) -> Key | None:
     entropies = _entropies_that_count(probed)
     probes = _distinct(probed.probes)
     heads: dict[Place, Key] = {}
+    weights: dict[Place, float] = {}
     reached: set[Place] = set()
     for entropy, labels in entropies:
         slopes = {place: derivative(entropy.scores, probe, _push(entropy, labels)) for place, probe in probes.items()}
         slopes = {place: slope for place, slope in slopes.items() if slope.any()}
         reached |= slopes.keys()
-        keys = [key for place in slopes if (key := _trace(place, probes[place], slopes[place], entropy, labels))]
-        if len(keys) > 1 and not any(_is_main(key.place) for key in keys):
+        keys = {place: key for place in slopes if (key := _trace(place, probes[place], slopes[place], entropy, labels))}
+        if len(keys) > 1 and not any(map(_is_main, keys)):
             raise cannot_tell("its loss adds up the scores of several outputs, and none of them is called logits")
-        heads |= {place: _merge(heads.get(place), key) for key in keys if (place := key.place) is not None}
+        for place, key in keys.items():
+            heads[place] = _merge(heads.get(place), key)
+            pull = derivative(entropy.result, probes[place], along=derivative(probed.loss, entropy.result))
+            weights[place] = weights.get(place, 0.0) + float(pull.abs().sum())
 
     pulls = {place: -derivative(probed.loss, probe) for place, probe in probes.items()}
     for place in (place for place in probes if place not in reached and pulls[place].any()):
         if key := _read_pull(place, pulls[place], prober):
-            heads[place] = key
+            heads[place], weights[place] = key, float(pulls[place].abs().sum())
 
     if heads:
-        return _with_named_twin(_choose_head(heads, pulls), prober, pulls)
+        key = _choose_head(heads, weights, tensors_in(prober.call.targets))
+        _require_one_answer_each(key, tensors_in(prober.call.targets))
+        return _with_named_twin(_with_checked_threshold(key, prober), prober, pulls)
     if len(entropies) == len(probed.calls.entropies) == 1:
         return _key_of_entropy(*entropies[0], prober, reached)
     if entropies or any(pull.any() for pull in pulls.values()):
@@ -243,6 +251,8 @@ def _has_decisions(pull: torch.Tensor, targets: torch.Tensor) -> bool:
 
 def _threshold_of(place: Place, pull: torch.Tensor, targets: torch.Tensor, prober: Prober) -> float | None:
     """Scores are logits if the loss lowers them even below 0.  Otherwise it draws them to the targets 0 and 1."""
+    if _is_squashed(prober.outputs[place]):
+        return 0.5
     is_low = pull < 0
     if not is_low.any():
         return None
@@ -259,6 +269,14 @@ def _threshold_of(place: Place, pull: torch.Tensor, targets: torch.Tensor, probe
     return None if may_be_shares and not below.calls.names & SQUASHING else 0.0
 
 
+def _is_squashed(output: torch.Tensor) -> bool:
+    """Whether it is the result of a sigmoid or a softmax, perhaps in another shape."""
+    step = output.grad_fn
+    while step is not None and RESHAPING.search(step.name()):
+        step = step.next_functions[0][0]
+    return step is not None and step.name().startswith(("SigmoidBackward", "SoftmaxBackward"))
+
+
 def _classes_in(targets: torch.Tensor) -> Iterator[torch.Tensor]:
     """The ways to read them as classes: as they are, or as a probability for each class."""
     if _are_whole(targets):
@@ -269,14 +287,20 @@ def _classes_in(targets: torch.Tensor) -> Iterator[torch.Tensor]:
             yield shares.argmax(axis)
 
 
+def _are_these(labels: torch.Tensor, classes: torch.Tensor) -> bool:
+    """Whether those that count are these classes, in their order."""
+    if labels.numel() != classes.numel():
+        return False
+    return bool(((labels == classes.reshape(labels.shape)) | (labels == UNCOUNTED)).all())
+
+
 def _are_among(labels: torch.Tensor, classes: torch.Tensor, raised: torch.Tensor) -> bool:
     """Whether the labels are these classes, or some of them.  The loss raises so many scores beside each label."""
+    if _are_these(labels, classes):
+        return True
+    if labels.numel() == classes.numel() and labels.ndim == 1:  # nothing can have been transposed
+        return False
     counts = labels != UNCOUNTED
-    if labels.numel() == classes.numel():
-        if torch.equal(labels[counts], classes.reshape(labels.shape)[counts]):
-            return True
-        if labels.ndim == 1:  # nothing can have been transposed
-            return False
     needed = labels[counts].bincount()
     present = classes[(classes >= 0) & (classes < len(needed))].bincount(minlength=len(needed))
     return bool((raised[counts] == 1).all() and (needed <= present).all())
@@ -285,11 +309,12 @@ def _are_among(labels: torch.Tensor, classes: torch.Tensor, raised: torch.Tensor
 # --- among several outputs ---
 
 
-def _choose_head(heads: dict[Place, Key], pulls: dict[Place, torch.Tensor]) -> Key:
+def _choose_head(heads: dict[Place, Key], weights: dict[Place, float], targets: Sequence[torch.Tensor]) -> Key:
     for name in MAIN_NAMES:
         if len(named := [key for place, key in heads.items() if place[-1:] == (name,)]) == 1:
             return named[0]
-    weights = {place: float(pulls[place].abs().sum()) for place in heads}
+    if len(targets) == 1:  # a side task makes up its own labels
+        heads = {place: key for place, key in heads.items() if _are_these(key.labels, targets[0])} or heads
     first, *others = sorted(heads, key=lambda place: -weights[place])
     for place in others:
         if not torch.equal(heads[place].labels, heads[first].labels):
@@ -297,6 +322,18 @@ def _choose_head(heads: dict[Place, Key], pulls: dict[Place, torch.Tensor]) -> K
         if weights[first] < CLEARLY_HEAVIER * weights[place]:
             raise cannot_tell("several outputs weigh the same in its loss, and none of them is called logits")
     return heads[first]
+
+
+def _require_one_answer_each(key: Key, targets: Sequence[torch.Tensor]) -> None:
+    """A module may stack the scores of its heads in one tensor."""
+    if key.axis is not None and 0 < sum(one.numel() for one in targets) < (key.labels != UNCOUNTED).sum():
+        raise cannot_tell("one output holds several sets of scores for each label")
+
+
+def _with_checked_threshold(key: Key, prober: Prober) -> Key:
+    """If the loss takes probabilities for logits, every score lies above its threshold."""
+    is_squashed_twice = key.threshold == 0 and key.place is not None and _is_squashed(prober.outputs[key.place])
+    return key._replace(threshold=None) if is_squashed_twice else key
 
 
 def _with_named_twin(key: Key, prober: Prober, pulls: dict[Place, torch.Tensor]) -> Key:

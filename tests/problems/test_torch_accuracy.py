@@ -215,6 +215,14 @@ HEADS = {
     "the heavier head": (lambda main, side: SimpleNamespace(a=side, b=main), weighted(a=0.4, b=1)),
     "the named head": (lambda main, side: {"aux": side, "logits": main}, weighted(aux=1, logits=1)),
     "an adjusted twin": (lambda main, side: {"adjusted": main + side, "logits": main}, weighted(adjusted=1)),
+    "a strong teacher": (
+        lambda main, side: {"a": side, "b": main},
+        lambda out, y: weighted(a=0.4, b=1)(out, y) + 100 * functional.mse_loss(out["a"], out["b"].detach()),
+    ),
+    "a side task": (
+        lambda main, side: (side, main),
+        lambda out, y: functional.cross_entropy(out[0], 0 * y) + functional.cross_entropy(out[1], y),
+    ),
     "distances": (lambda main, side: -main, lambda out, y: functional.cross_entropy(-out, y)),
     "pooled in the loss": (
         lambda main, side: torch.stack([main + side, main - side], 1),
@@ -236,6 +244,7 @@ BINARY = {
     "logits by hand": ("Identity", lambda s, y: (functional.softplus(s) - s * y).mean()),
     "a hinge": ("Identity", lambda s, y: (1 - (2 * y - 1) * s).relu().mean()),
     "probabilities by hand": ("Sigmoid", lambda p, y: -(y * p.log() + (1 - y) * (1 - p).log()).mean()),
+    "clamped": ("Sigmoid", lambda p, y: -(y * p.clamp(1e-7).log() + (1 - y) * (1 - p).clamp(1e-7).log()).mean()),
     "squares": ("Sigmoid", lambda p, y: functional.mse_loss(p, y)),
 }
 
@@ -255,7 +264,7 @@ def hardest_half(out, y):
 
 UNTOLD = {
     "weigh the same": lambda out, y: functional.cross_entropy(out[0], y) + functional.cross_entropy(out[1], y),
-    "labels of their own": lambda out, y: focal(out[0], y) + 0.1 * functional.cross_entropy(out[1], y.clamp(max=1)),
+    "labels of their own": lambda out, y: focal(out[0], y % 2) + 0.1 * functional.cross_entropy(out[1], y // 2),
     "adds up the scores": lambda out, y: functional.cross_entropy(out[0] + out[1], y),
     "against different labels": lambda out, y: focal(out[0], y) + focal(out[0], y.flip(0)),
     "mixes the module's scores": lambda out, y: functional.cross_entropy(out[0].cumsum(1), y),
@@ -271,6 +280,15 @@ def test_an_accuracy_that_cannot_be_told_is_refused_but_the_model_trains(X, caus
     with pytest.raises(UsageError, match=f"^the accuracy of this model cannot be told, since .*{cause}"):
         vr.simulate("sgd", problem, {"lr": 0.1}, steps=1, measures="held_out_accuracy")
     assert np.isfinite(vr.simulate("sgd", problem, {"lr": 0.01}, steps=1).values["held_out_loss"]).all()
+
+
+def test_stacked_heads_and_a_second_sigmoid_are_refused(X):
+    y = torch.randint(2, (ROWS,))
+    module = with_heads(lambda *heads: torch.stack(heads))
+    with pytest.raises(UsageError, match="several sets of scores for each label"):
+        accuracy_of(module, lambda out, y: functional.cross_entropy(out.flatten(0, 1), y.repeat(2)), X, y)
+    with pytest.raises(UsageError, match="whether the outputs are logits or probabilities"):
+        accuracy_of(nn.Sequential(nn.Linear(FEATURES, 1), nn.Sigmoid()), nn.BCEWithLogitsLoss(), X, y[:, None].float())
 
 
 def test_a_measure_of_ones_own_takes_its_place(X):
