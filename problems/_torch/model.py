@@ -8,7 +8,7 @@ from __future__ import annotations
 import inspect
 import itertools
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from typing import NamedTuple
 
@@ -122,8 +122,8 @@ class Model:
         tensors = [*self.weights, outputs] if isinstance(outputs, torch.Tensor) else self.weights
         return not all(tensor.isfinite().all() for tensor in tensors)
 
-    def add_gradient(self, loss: torch.Tensor, weight: float, out: np.ndarray) -> None:
-        """Add a multiple of the gradient, after the user's hooks have seen it."""
+    def add_gradient(self, loss: torch.Tensor, weight: float, out: np.ndarray, *, is_first: bool = False) -> None:
+        """Add a multiple of the gradient, after the user's hooks have seen it.  The first one overwrites ``out``."""
         if not loss.requires_grad:
             raise UsageError("the loss has no gradient; compute it from the module's outputs, without detach or item.")
         if self.hides_weights is None:
@@ -134,24 +134,31 @@ class Model:
             gradients = called("the backward pass", torch.autograd.grad, loss, self.weights, allow_unused=True)
         for span, gradient, hooks in zip(self.spans, gradients, self.hooks, strict=True):
             if gradient is None:
+                if is_first:
+                    out[span] = 0.0
                 continue
             for hook in hooks:
                 changed = called("a hook on a gradient", hook, gradient)
                 gradient = gradient if changed is None else changed
             entries = _as_array(gradient).ravel()
-            out[span] += entries if weight == 1 else np.multiply(entries, weight, dtype=out.dtype)
+            term = entries if weight == 1 else np.multiply(entries, weight, dtype=out.dtype)
+            if is_first:
+                out[span] = term
+            else:
+                out[span] += term
 
     # --- drawn batches ---
 
     def drawn_gradient(self, samples: Samples, gen: np.random.Generator, batches: int, out: np.ndarray) -> None:
         """Write the mean gradient of some batches.  Each draws a number for each sample, and one as its seed."""
         self.set_mode(dropout=True, batch_statistics=True)
-        out[:] = 0.0
+        is_first = True
         at_once = self.passes.room if self.passes.joins else 1
         for done in range(0, batches, at_once):
             uniform = gen.random((min(at_once, batches - done), self.batch + 1))
             for loss, count in self._losses(samples, samples.drawn(uniform[:, :-1]), SEEDS * uniform[:, -1]):
-                self.add_gradient(loss, count / batches, out)
+                self.add_gradient(loss, count / batches, out, is_first=is_first)
+                is_first = False
 
     def _losses(self, samples: Samples, rows: np.ndarray, seeds: np.ndarray) -> Iterator[tuple[torch.Tensor, int]]:
         """Of each pass, with its number of batches.  A rare ignored target makes batches weigh differently."""
@@ -246,6 +253,18 @@ class Model:
         changing = {*self.weights, *(buffer for layer in self.norms for buffer in layer.buffers(recurse=False))}
         named = [*self.module.named_parameters(), *self.module.named_buffers()]
         return {name: tensor for name, tensor in named if tensor not in changing}
+
+    def sketch(self, samples: Samples) -> list[float]:
+        """The loss of one batch, and the size of all data in each column."""
+        self.set_mode(dropout=False, batch_statistics=True)
+        with torch.no_grad():
+            loss = self.loss_of(samples, samples.drawn(np.random.default_rng(0).random(self.batch)), seed=0)
+        parts: Iterable[object] = [samples.columns]
+        if samples.columns is None:
+            parts = (self.take(samples, rows, 0) for rows, _ in samples.in_batches(self.batch))
+        # Unlike a plain sum, a norm cannot cancel, so other rounding changes only its last digits.
+        norms = [[float(tensor.float().norm()) for tensor in tensors_in(part)] for part in parts]
+        return [float(loss), *map(sum, itertools.zip_longest(*norms, fillvalue=0.0))]
 
     def content(self, data: Sequence[Samples]) -> Iterator[object]:
         """The code, the settings, the fixed tensors and the data, for a digest."""

@@ -28,6 +28,7 @@ with later():
 
 BEND = 4 / (3 * math.sqrt(3)) * (1 + 2.0**-50)  # |tanh''| is at most this
 MOST_CLASSES = 100
+_LARGEST_SEARCH = 2**29  # samples times weights; beyond that, the search for a low value would take minutes
 
 
 @dataclass(kw_only=True, eq=False)
@@ -41,8 +42,9 @@ class Network(Sharded, LocallySmooth):
     Guarantee: no global L exists.  For ``||x|| <= r``, with ``R = r + ||w_0||`` and ``A = ||[a; 1]||``, the Hessian of
     a sample's loss is ``J'HJ + sum_k l_k Hess(o_k)`` with ``0 <= H <= 1/2``, ``||l|| <= sqrt 2``,
     ``||J||^2 <= R^2 A^2 + hidden + 1`` and ``||sum_k l_k Hess(o_k)|| <= sqrt 2 (A + c R A^2)``,
-    ``c = 4/(3 sqrt 3) >= |tanh''|``; means over a worker's samples follow.  f* lies between 0 and the best value found;
-    x* is unknown.  Suprema over x of noise (batches) and heterogeneity are infinite.
+    ``c = 4/(3 sqrt 3) >= |tanh''|``; means over a worker's samples follow.  f* lies between 0 and the best value found,
+    which on large data is log(classes); x* is unknown.
+     Suprema over x of noise (batches) and heterogeneity are infinite.
 
     Parameters
     ----------
@@ -212,6 +214,8 @@ class Network(Sharded, LocallySmooth):
 
     def _found(self) -> float:
         """The best value that some steps found, rounded up by the rounding error of the layers."""
+        if len(self.y) * self.d > _LARGEST_SEARCH:
+            return up(math.log(self.classes), 2)  # the value where all weights are 0
 
         def gradient(x: np.ndarray) -> np.ndarray:
             w = self._origin + x

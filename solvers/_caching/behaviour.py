@@ -14,7 +14,7 @@ import inspect
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import cast
+from typing import Protocol, cast
 
 import numpy as np
 
@@ -33,8 +33,17 @@ SCALES = (1e-3, 1.0, 1e3)  # of the vectors that a compressor or an operator get
 RTOL = 1e-10  # a library may sum in an order that depends on where an array lies in memory
 RTOL_SINGLE = 1e-4  # another processor or number of threads rounds single precision otherwise
 CONFIRMING_CALLS = 3
+MOST_PROBED_ENTRIES = 2**21  # of the gradients of all clients of a model
 
 Numbers = tuple[float, ...]
+
+
+class _LargeModel(Protocol):
+    start: np.ndarray
+
+    def _few_gradients(self, x: np.ndarray) -> np.ndarray: ...
+
+    def _sketch_of_clients(self, x: np.ndarray) -> list[float]: ...
 
 
 @dataclass(frozen=True, eq=False)
@@ -44,10 +53,13 @@ class Part:
     role: str
     thing: object
     d: int
+    is_brief: bool = False  # a large model gives only a few gradients
 
     def __eq__(self, other: object) -> bool:
         """A user's object need be neither comparable nor hashable."""
-        return isinstance(other, Part) and self.thing is other.thing and self.d == other.d
+        if not isinstance(other, Part):
+            return False
+        return self.thing is other.thing and (self.d, self.is_brief) == (other.d, other.is_brief)
 
     def __hash__(self) -> int:
         return id(self.thing)
@@ -56,7 +68,8 @@ class Part:
         """Return its numbers up to the first call that fails.  A run that meets the fault names it."""
         numbers: list[float] = []
         with suppress(Exception), np.errstate(all="ignore"), one_thread(openmp=not _is_model(self.thing)):
-            numbers.extend(_PROBES[self.role](_with_own_logs(self.thing), self.d))
+            probe = _probe_briefly if self.is_brief else _PROBES[self.role]
+            numbers.extend(probe(_with_own_logs(self.thing), self.d))
         return tuple(numbers)
 
 
@@ -111,7 +124,8 @@ class Behaviour:
 def behaviours_of(problem: Oracle, compressor: object, graphs: Iterable[Graph]) -> tuple[Behaviour, ...]:
     """Return those of the parts of a run that a user wrote.  The ``graphs`` of the step name its operators."""
     named = dict.fromkeys(getattr(node.value, "operator", None) for graph in graphs for node in graph.nodes)
-    parts = [Part("problem", problem, problem.d)] if _has_own_code(problem) else []
+    is_brief = hasattr(problem, "_few_gradients") and problem.n * problem.d > MOST_PROBED_ENTRIES
+    parts = [Part("problem", problem, problem.d, is_brief)] if _has_own_code(problem) else []
     parts += [Part("compressor", one, problem.d) for one in _links(compressor) if is_own(one)]
     parts += [Part("operator", kind, problem.d) for kind in named if kind and not kind.__module__.startswith(PACKAGE)]
     if not parts:
@@ -153,6 +167,13 @@ def _probe_problem(problem: Oracle, d: int) -> Iterator[float]:
             yield from _sketch(image for image in images if image is not None)
         yield from _sketch(problem.grads(x, generator.spawn(problem.n)))
         yield float(problem.value(x))
+
+
+def _probe_briefly(model: object, d: int) -> Iterator[float]:
+    problem = cast(_LargeModel, model)
+    x = problem.start + MOVES[0] * np.random.default_rng(0).standard_normal(d)
+    yield from _sketch(problem._few_gradients(x))
+    yield from problem._sketch_of_clients(x)
 
 
 def _probe_compressor(compressor: Compressor, d: int) -> Iterator[float]:

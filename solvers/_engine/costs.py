@@ -14,7 +14,7 @@ from typing import NamedTuple, Protocol, cast
 import numpy as np
 
 from verify_rates.solvers._engine.all_seeds import JOINED_ENTRIES, Layout
-from verify_rates.solvers._engine.batched_measures import LinearModel
+from verify_rates.solvers._engine.batched_measures import OF_HELD_OUT, LinearModel
 from verify_rates.solvers._engine.plan import Plan
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.measures import distance
@@ -31,10 +31,15 @@ FORWARD, BACKWARD = 0.17, 0.34  # dense entries that cost as much as one weight 
 _OF_BUSY_WORKERS = ("workers", "loops", "samples", "dense", "sparse", "packed")  # counts that idle workers lower
 
 
+class _Rows(Protocol):
+    size: int
+
+
 class _Module(Protocol):
     """What a PyTorch problem tells about its work."""
 
     batches: int
+    held_out: _Rows | None
     _samples: int
     _stacks: bool
 
@@ -231,6 +236,12 @@ def record_work(plan: Plan, seeds: int, layout: Layout | None = None) -> Work:
         linear = cast(LinearModel, problem)
         scores = models * linear._outputs * plan.measured_share
         return work._replace(measured=scores * samples, measured_entries=scores * linear.A.size)
+    of_held_out = seeds * sum(function in OF_HELD_OUT for function in plan.measures.values())
     if module := _as_module(problem):
-        return work._replace(loops=LOOPS_OF_A_PASS * models * plan.n, dense=FORWARD * models * module._samples * plan.d)
+        rows = (models - of_held_out) * module._samples + of_held_out * (module.held_out.size if module.held_out else 0)
+        passes = (models - of_held_out) * plan.n + of_held_out
+        return work._replace(loops=LOOPS_OF_A_PASS * passes, dense=FORWARD * rows * plan.d)
+    if test := getattr(problem, "_test", None):
+        rows = (models - of_held_out) * samples + of_held_out * len(test.y)
+        return work._replace(measured=rows, dense=rows * _width(problem))
     return work._replace(measured=models * samples, dense=models * samples * _width(problem))

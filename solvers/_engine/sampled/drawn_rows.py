@@ -90,7 +90,7 @@ class RoundOnDrawnRows:
         assert others is not None
         if len(others) > 1:
             whole = others if overwrites else xp.array(others, order="C")
-        elif ((v.drawn == others) | (xp.isnan(v.drawn) & xp.isnan(others))).all():
+        elif v.drawn is others or ((v.drawn == others) | (xp.isnan(v.drawn) & xp.isnan(others))).all():
             return self._repeated(others, self.plan.n)
         else:
             whole = xp.zeros((self.plan.n, self.plan.d), others.dtype)  # it takes memory only where it is written
