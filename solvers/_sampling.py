@@ -1,6 +1,7 @@
 """What ``sampled=m`` means.  Every step draws m of the n workers, without replacement and independently of the past.
 
 If the step calls ``sample`` or ``each``, these words see the drawn workers.  Otherwise every ``mean`` runs over them.
+Only ``each(..., independent=True)`` goes on tossing its own coins.
 """
 
 from __future__ import annotations
@@ -28,6 +29,7 @@ OTHER_AVERAGES = frozenset(
 )
 WITH_SAMPLING = {"scaffold": "scaffold_sampled", "ef21": "ef21_pp", "scaffnew": "tamuna"}  # published variants
 LINEAR = ("add", "sub", "mul", "truediv", "neg")
+SECOND_COIN = "For coins beside the sample, write vr.each(w, p, a, b, independent=True)"
 PROBABILITY_RTOL = 1e-12  # a double that is this near to m/n stands for it
 
 
@@ -54,7 +56,7 @@ def samples_means(method: Method, hyper: Hyper, size: int, n: int | None) -> boo
     if "each" in words and "sample" not in words and not keeps_own_fields(method):
         raise Unsupported(
             f"sampled with 'each' in {method.name}, whose fields are all shared: "
-            "write vr.sample(w, v, p) for the vector of the workers that take part"
+            f"write vr.sample(w, v, p) for the vector of the workers that take part. {SECOND_COIN}"
         )
     if words.isdisjoint(SAMPLING_WORDS):
         _check_means(method, hyper, words)
@@ -87,6 +89,7 @@ def _check_probabilities(method: Method, hyper: Hyper, share: Fraction) -> None:
                 raise UsageError(
                     f"sampled draws the share {share} of the workers, but {method.name} calls {node.op} with the "
                     f"probability {float(numbers[place]):g}; make it {share}{how}."
+                    + (f" {SECOND_COIN}." if node.op == "each" else "")
                 )
 
 

@@ -67,10 +67,18 @@ def _wrong_number(op: str, values: list[Any], tau: int) -> str:
     return ""
 
 
+def probabilities_of(graph: Graph, place: int) -> tuple[int, ...]:
+    """The places of the numbers in an argument that is one probability, or one for each worker."""
+    return graph.nodes[place].args if graph.nodes[place].op == "tuple" else (place,)
+
+
 def _check_numbers(path: Path, h: Hyper) -> None:
     graph, values = path
     for i, line in graph.lines.items():
         op, args, *_ = graph.nodes[i]
+        for place in probabilities_of(graph, args[0]) if op == "independent_each" else ():
+            if sentence := _wrong_number("each", [values[place]], 0):
+                raise UsageError(f"{line}: {sentence}" if line else sentence)
         if op not in TAKING_NUMBERS or (
             op == "item" and not graph.is_vector(args[0])
         ):  # a word's two results are items too

@@ -60,7 +60,7 @@ OF_WORDS = {
         ("masked", Traits(sign=Sign.ALIGNED)),  # the compressor draws the mask
         ("compress", Traits(grows_in_a_mean=True)),
         ("seldom", Traits(sign=Sign.ALIGNED, grows_in_a_mean=True)),
-        ("chance each flip stale", Traits(draws=True)),
+        ("chance each independent_each flip stale", Traits(draws=True)),
         ("sample", Traits(draws=True, sign=Sign.ALIGNED)),
         ("sqrt log times divide factor_step", Traits(scales=False)),
         ("sqnorm gap", Traits(sign=Sign.NOT_NEGATIVE)),

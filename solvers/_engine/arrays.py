@@ -84,6 +84,13 @@ def to_host(v: ndarray) -> ndarray:
     return v.get() if hasattr(v, "get") else np.from_dlpack(v)
 
 
+def for_each_worker(p: float | tuple[float, ...], n: int) -> Sequence[float]:
+    """The workers' probabilities in ``each``."""
+    if isinstance(p, tuple) and len(p) != n:
+        raise UsageError(f"each got {len(p)} probabilities for {n} workers; give one number, or one for each worker.")
+    return p if isinstance(p, tuple) else [p] * n
+
+
 @dataclass
 class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     """The words on arrays: shared (d,), per-worker (n, d).
@@ -296,8 +303,12 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
         return bool(self.shared.random() < p)
 
     def each(self, p: float, a: ndarray, b: ndarray) -> ndarray:
+        return self.independent_each(p, a, b)
+
+    def independent_each(self, p: float | tuple[float, ...], a: ndarray, b: ndarray) -> ndarray:
         self._check("each", a, 2)
-        heads = np.array([[gen.random() < p] for gen in self.gens])
+        chances = for_each_worker(p, len(self.gens))
+        heads = np.array([[gen.random() < chance] for gen, chance in zip(self.gens, chances, strict=True)])
         return self.xp.where(self.xp.asarray(heads), a, b)
 
     def sample(self, v: ndarray, p: float) -> ndarray:

@@ -21,7 +21,7 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.solvers._engine.arrays import TOO_MANY_FLIPS, ArrayState, ArrayWorld, world_of
+from verify_rates.solvers._engine.arrays import TOO_MANY_FLIPS, ArrayState, ArrayWorld, for_each_worker, world_of
 from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Seed
 from verify_rates.solvers._engine.tape import WORKER, Tape, Value
 from verify_rates.solvers._layouts import power_step
@@ -255,7 +255,11 @@ class Recorder(World):
         return self.tape.apply(np.where, mask.ravel() != 0, v, 0.0)
 
     def each(self, p: float, a: Value, b: Value) -> Value:
-        return self.tape.apply(lambda i, a, b: a if self.w.gens[i].random() < p else b, WORKER, a, b, draws=True)
+        return self.independent_each(p, a, b)
+
+    def independent_each(self, p: float | tuple[float, ...], a: Value, b: Value) -> Value:
+        own = for_each_worker(p, len(self.w.gens))
+        return self.tape.apply(lambda i, a, b: a if self.w.gens[i].random() < own[i] else b, WORKER, a, b, draws=True)
 
     def sample(self, v: Value, p: float) -> Value:
         if self._taking_part is None and self.w.sampled is None:

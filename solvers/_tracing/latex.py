@@ -62,6 +62,8 @@ MEANINGS = {
     "chance": "all workers see the same coin, and its tosses are independent",
     "each": r"$\mathrm{each}(p, a, b)$ is $a$ at the workers of a new sample, which has each with probability $p$, "
     "and $b$ at the others",
+    "independent_each": r"$\mathrm{independent\_each}(p, a, b)$ is $a$ at a worker with its probability $p$, "
+    "by a coin of its own, and otherwise $b$",
     "sample": r"$\mathrm{sample}(v, p)$ is $v$ at the workers of the step's sample, "
     "which has each with probability $p$, and $0$ at the others",
     "gossip": "$W$ is the mixing matrix",

@@ -9,6 +9,7 @@ from verify_rates.errors import Nonlinear, Unsupported, UsageError
 from verify_rates.solvers._words.measures import MEASURE_WORDS
 
 RUNS_IT = "simulate takes it"
+OWN_COINS = "it knows only coins with one probability for all workers, and none beside a sample of a fixed size"
 NONLINEAR = "it has no quadratic or linear description"
 ALONE = "there is one function (of every worker), exactly known, and no second one with a name"
 STATED = "it describes many possible runs, so it works only in worst cases"
@@ -211,6 +212,9 @@ class World(Generic[V, C, N]):
             "each",
             "every worker tosses a coin of its own; rates, runs, and worst cases with a number of workers take it",
         )
+
+    def independent_each(self, p: C | tuple[C, ...], a: V, b: V) -> V:
+        self.refuse("independent_each", f"{OWN_COINS}; {RUNS_IT}")
 
     def sample(self, v: V, p: C) -> V:
         self.refuse("sample", "it draws workers; rates, runs, and worst cases with a number of workers take it")

@@ -51,14 +51,16 @@ def flip(w, v, count, p):
     return w.flip(v, count, p)
 
 
-def each(w, p, a, b):
+def each(w, p, a, b, independent=False):
     """Every worker takes its row of ``a`` with probability ``p``, by a coin of its own, else its row of ``b``.
 
     Parameters
     ----------
     w : the second argument of the step function.
-    p : a probability, from 0 to 1.
+    p : a probability, from 0 to 1, or a list with one for each worker.  A list implies ``independent``.
     a, b : per-worker vectors.
+    independent : with ``sampled=m``, the drawn workers take the place of the coins, unless this is True.  A drawn
+        client can then drop out, or miss some of its local steps.  Such a step has runs and times, but no proof.
 
     Returns
     -------
@@ -72,7 +74,14 @@ def each(w, p, a, b):
     array([[0., 0.],
            [0., 0.]])
     """
-    return w.each(p, a, b)
+    if type(p) in (list, tuple) or (type(p).__name__ == "ndarray" and p.ndim):
+        return w.independent_each(tuple(p), a, b)
+    return independent_each(w, p, a, b) if independent else w.each(p, a, b)
+
+
+def independent_each(w, p, a, b):
+    """What ``each`` calls for coins that never stand for the sample.  Compiled code needs a function of its own."""
+    return w.independent_each(p, a, b)
 
 
 def sample(w, v, p):

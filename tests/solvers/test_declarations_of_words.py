@@ -87,6 +87,7 @@ CALLS = {
     "part": lambda w, v, u: w.part(v, 0, 2),
     "chance": lambda w, v, u: v if w.chance(0.5) else u,
     "each": lambda w, v, u: w.each(0.5, v, u),
+    "independent_each": lambda w, v, u: w.independent_each((0.2, 0.4, 0.6, 0.8), v, u),
     "flip": lambda w, v, u: w.flip(v, 2, 0.5),
     "sample": lambda w, v, u: w.sample(v, 0.5),
     "sqrt": lambda w, v, u: w.sqrt(abs(v)),

@@ -404,7 +404,7 @@ def _notes(
     words: tuple[str, ...], compressor: CompressorSpec, topology: TopologySpec, made: BaseCompressor | None
 ) -> tuple[str, ...]:
     notes = [note for word, note in NOTES_ON_SIZES.items() if word in words]
-    if {"chance", "each", "sample"} & set(words):
+    if {"chance", "each", "independent_each", "sample"} & set(words):
         notes.append("these are expected bits: a message that depends on a coin is counted with its probability.")
     if compressor is not None and made is None:
         notes.append("the compressor has no effect: the method compresses nothing.")

@@ -36,7 +36,7 @@ with later():
     from verify_rates.solvers.topologies import get_topology
 
 SAMPLING = frozenset({"each", "sample"})  # a Flower strategy says whom these draw
-_UNMATCHED = frozenset({"chance", "flip", "add_noise", "prox", "prox_of", "grad_of", "implicit"})
+_UNMATCHED = frozenset({"chance", "independent_each", "flip", "add_noise", "prox", "prox_of", "grad_of", "implicit"})
 _NEEDS = {
     "compress": ("compressor", "topk:5"),
     "masked": ("compressor", "randk:16"),

@@ -37,6 +37,7 @@ from verify_rates.solvers._kernels.draws import generator
 from verify_rates.solvers._kernels.kernel_cache import kept
 from verify_rates.solvers._kernels.user_kernels import meaning
 from verify_rates.solvers._kernels.world import call_grad, call_value, fresh, shaped
+from verify_rates.solvers._words.randomness import independent_each
 from verify_rates.solvers.compressors._kernels import _cosine_basis, _decode, _encode
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 
@@ -383,6 +384,7 @@ def _grad_pair(w, x, y):
 
 
 @meaning(words.each)
+@meaning(independent_each)
 def _each(w, p, a, b):
     def each(w, p, a, b):
         out = fresh(w, (w.n, w.d))

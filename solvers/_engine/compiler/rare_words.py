@@ -26,8 +26,10 @@ from verify_rates.solvers._kernels.kernel_cache import kept
 from verify_rates.solvers._kernels.world import address, shaped, store
 from verify_rates.solvers._tracing.graph import NUMBER
 from verify_rates.solvers._tracing.tracer import Untraceable
+from verify_rates.solvers._words.randomness import independent_each
 from verify_rates.solvers.words import Kind
 
+_WORDS = words.WORDS | {"independent_each": independent_each}
 _SHAPES = {Kind.SHARED: "(w.d,)", Kind.PER_WORKER: "(w.n, w.d)"}
 _PAIRS = ("grad_pair", "low_rank_mean")  # their two results follow each other in the target
 
@@ -36,7 +38,7 @@ _PAIRS = ("grad_pair", "low_rank_mean")  # their two results follow each other i
 def word_address(name: str, kinds: tuple[Kind | str, ...]) -> int:
     """The code of a word for arguments of these kinds.  Raises Untraceable if it has none."""
     takes_others = any(kind is not NUMBER and kind not in _SHAPES for kind in kinds)
-    if takes_others or not hasattr(words.WORDS.get(name), "compiled"):
+    if takes_others or not hasattr(_WORDS.get(name), "compiled"):
         raise Untraceable(f"the machine has no {name}")
     if kinds.count(NUMBER) > 2 or len(kinds) - kinds.count(NUMBER) > 2:
         raise Untraceable(f"{name} has more arguments than an instruction of the machine")
@@ -50,7 +52,7 @@ def word_address(name: str, kinds: tuple[Kind | str, ...]) -> int:
         lines += ["store(result[0], out, 0)", "store(result[1], out, out.size // 2)"]
     else:
         lines += ["store(result, out, 0)"]
-    return _compiled(f"{name}_word", lines, OTHER_WORD, {"word": words.WORDS[name], "shaped": shaped, "store": store})
+    return _compiled(f"{name}_word", lines, OTHER_WORD, {"word": _WORDS[name], "shaped": shaped, "store": store})
 
 
 @cache

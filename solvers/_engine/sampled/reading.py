@@ -34,7 +34,8 @@ ROW_BY_ROW = frozenset(
         *("coordinate_mean", "dct", "idct", "part", "newton_schulz", "orthogonalise"),
     }
 )
-_OF_ALL_WORKERS = frozenset({"prox", "uneven_grad", "flip", "tree_mean", "masked"})  # they compute or draw for all
+# These compute or draw for all workers.
+_OF_ALL_WORKERS = frozenset({"prox", "uneven_grad", "flip", "tree_mean", "masked", "independent_each"})
 
 
 class NeedsAllWorkers(Exception):

@@ -29,7 +29,8 @@ from verify_rates.theory._time_complexity.communication_rounds import MAX_COUNTE
 from verify_rates.theory._timeline.warm_up import warm_up_of
 
 UNITS = ("steps", "rounds", "bits", "seconds")
-UNCOUNTED_WORK = frozenset({"uneven_grad", "each", "prox", "implicit", "line_search"})  # no fixed number of samples
+# These read no fixed number of samples.
+UNCOUNTED_WORK = frozenset({"uneven_grad", "each", "independent_each", "prox", "implicit", "line_search"})
 
 
 class Cost(NamedTuple):

@@ -26,6 +26,7 @@ OTHERS = frozenset({"field", "const", "delay", "part", "seldom", "low_rank_mean"
 REASONS = {
     "full_grad": "it needs exact gradients, and a training loop gives those of minibatches",
     "grad_pair": "it needs two gradients of the same minibatch, and a training loop gives one",
+    "independent_each": "its coins stand for clients that are slow or drop out, which only a simulation needs",
     "stale": "it needs an asynchronous server; delayed_sgd and dd_ef_sgd have a fixed staleness",
     **dict.fromkeys(("prox", "prox_of", "implicit"), "it takes proximal steps, and a training loop gives gradients"),
     "grad_of": "it minimises a sum of named functions, and a training loop has one loss",

@@ -417,6 +417,10 @@ class EventWorld(ThroughOperate):
         one = atoms.pop() if len(atoms) == 1 and not (a.known or b.known) else Atom(0, dense=True)
         return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance, one.coarse)
 
+    def independent_each(self, p: float | tuple[float, ...], a: Value, b: Value) -> Value:
+        """Only the traffic reads the probability, and it is a mean over the workers."""
+        return self.each(sum(p) / len(p) if isinstance(p, tuple) else p, a, b)
+
     def sample(self, v, p):
         return self.each(p, v, 0 * v)
 

@@ -25,6 +25,7 @@ NEVER_COVERED = {
     "factor_step": "steps on the factors of a matrix",
     "group_mean": "a mean over a group of the workers",
     "idct": "the inverse cosine transform",
+    "independent_each": "coins beside the sample, or with a probability for each worker",
     "log": "entrywise logarithms",
     "low_rank_mean": "averaging by a low-rank approximation",
     "mean_sent": "a mean over the workers that sent an entry",
@@ -79,7 +80,7 @@ def explain_refusal(setup: Setup, refusal: Exception) -> str:
 
 def _explain_operation(name: str, cause: str = "") -> str:
     if name in OPERATIONS:
-        return f"the step calls {name}, and the proofs do not cover {OPERATIONS[name]}"
+        return f"the step calls {name.removeprefix('independent_')}, and the proofs do not cover {OPERATIONS[name]}"
     reason = f"the proofs do not cover how the step uses {name}"
     return reason if cause == NONLINEAR else f"{reason}: {cause}"
 
