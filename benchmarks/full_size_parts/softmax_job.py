@@ -20,7 +20,7 @@ METHODS = {"sgd": "sgd", "local_sgd": "local_sgd(H=4)", "scaffold": "scaffold(H=
 def main(folder=FOLDER):
     problem = vr.get_problem("softmax", data=folder, held_out=folder, lam=1e-4, batch=10, n=100, shards="label")
     experiment = vr.Experiment("sgd", problem, measure="held_out_accuracy", target="76%")
-    checks = vr.guarantee(experiment, over={"method": list(METHODS.values())})
+    checks = vr.guarantee(experiment, over={"method": list(METHODS.values())}, jobs=1)  # as the plain script
     verdict_seconds = time.process_time()  # the tuning waits until its results are read
     print(checks)
     rows = checks.to_frame().to_dict("records")
