@@ -54,7 +54,8 @@ class Key(NamedTuple):
 def cannot_tell(cause: str) -> UsageError:
     return UsageError(
         f"the accuracy of this model cannot be told, since {cause}; measure held_out_loss, or give as the measure a "
-        "function of (s, w, h) that loads the weights vr.mean(w, s.x) into your module and returns its error rate."
+        "function of (s, w, h) that loads the weights s.x, or the mean of their rows, into your module and returns "
+        "its error rate."
     )
 
 

@@ -291,16 +291,18 @@ def test_stacked_heads_and_a_second_sigmoid_are_refused(X):
         accuracy_of(nn.Sequential(nn.Linear(FEATURES, 1), nn.Sigmoid()), nn.BCEWithLogitsLoss(), X, y[:, None].float())
 
 
-def test_a_measure_of_ones_own_takes_its_place(X):
+@pytest.mark.parametrize("method", ["sgd(lr=0.5)", "local_sgd(H=2, lr=0.5)"])
+def test_a_measure_of_ones_own_takes_its_place(X, method):
     module, y = nn.Linear(FEATURES, CLASSES), torch.randint(CLASSES, (ROWS,))
     problem = vr.torch_problem(module, nn.CrossEntropyLoss(), [(X, y)] * 2, batch=8, held_out=(X, y))
 
     def error_rate(s, w, h):
-        weights = torch.tensor(vr.mean(w, s.x), dtype=torch.float32)
+        x = s.x if s.x.ndim == 1 else vr.mean(w, s.x)
+        weights = torch.tensor(x, dtype=torch.float32)
         nn.utils.vector_to_parameters(weights, module.parameters())
         return (module(X).argmax(1) != y).double().mean().item()
 
-    runs = vr.simulate("local_sgd(H=2, lr=0.5)", problem, steps=6, measures=[error_rate, "held_out_accuracy"])
+    runs = vr.simulate(method, problem, steps=6, measures=[error_rate, "held_out_accuracy"])
     np.testing.assert_allclose(runs.values["error_rate"], 1 - runs.values["held_out_accuracy"])
 
 

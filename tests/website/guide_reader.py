@@ -27,6 +27,18 @@ def write_files(folder):
     visits = np.random.default_rng(0).normal(size=(200, 3))
     rows = [f"{a:.2f},{b:.2f},{'ABCD'[k % 4]},{int(a + b > noise)}" for k, (a, b, noise) in enumerate(visits)]
     (folder / "visits.csv").write_text("\n".join(["age,glucose,ward,Outcome", *rows]))
+    _write_images(folder / "fashion-mnist")
+
+
+def _write_images(folder):
+    """Random ones as IDX files, enough for 200 pieces."""
+    folder.mkdir()
+    rng = np.random.default_rng(0)
+    for part, count in (("train", 400), ("t10k", 20)):
+        for kind, shape, values in (("images", (count, 28, 28), 256), ("labels", (count,), 10)):
+            header = bytes([0, 0, 8, len(shape)]) + np.array(shape, ">u4").tobytes()
+            numbers = rng.integers(values, size=shape, dtype=np.uint8)
+            (folder / f"{part}-{kind}-idx{len(shape)}-ubyte").write_bytes(header + numbers.tobytes())
 
 
 def variables_for(program):
