@@ -33,7 +33,6 @@ SCALES = (1e-3, 1.0, 1e3)  # of the vectors that a compressor or an operator get
 RTOL = 1e-10  # a library may sum in an order that depends on where an array lies in memory
 RTOL_SINGLE = 1e-4  # another processor or number of threads rounds single precision otherwise
 CONFIRMING_CALLS = 3
-MOST_PROBED_ENTRIES = 2**21  # of the gradients of all clients of a model
 
 Numbers = tuple[float, ...]
 
@@ -124,7 +123,7 @@ class Behaviour:
 def behaviours_of(problem: Oracle, compressor: object, graphs: Iterable[Graph]) -> tuple[Behaviour, ...]:
     """Return those of the parts of a run that a user wrote.  The ``graphs`` of the step name its operators."""
     named = dict.fromkeys(getattr(node.value, "operator", None) for graph in graphs for node in graph.nodes)
-    is_brief = hasattr(problem, "_few_gradients") and problem.n * problem.d > MOST_PROBED_ENTRIES
+    is_brief = getattr(problem, "_is_probed_briefly", False)
     parts = [Part("problem", problem, problem.d, is_brief)] if _has_own_code(problem) else []
     parts += [Part("compressor", one, problem.d) for one in _links(compressor) if is_own(one)]
     parts += [Part("operator", kind, problem.d) for kind in named if kind and not kind.__module__.startswith(PACKAGE)]
