@@ -1,6 +1,7 @@
 """The length of our runs, our defaults and an idle option are not reported as facts about a method."""
 
 import math
+import re
 import warnings
 
 import pytest
@@ -43,7 +44,7 @@ def test_a_short_exact_expectation_has_an_unknown_cost():
 
 
 def test_every_output_says_that_a_run_diverges(sweep):
-    assert "lr=0.01 over 20 steps - lr=3 diverges -" in words(sweep)
+    assert re.search(r"lr=0.01 over [\d.]+ over 20 lr=3 diverges -", words(sweep))
     assert "Warning for lr=3: the run diverges." in words(sweep) and "diverges" in sweep._repr_html_()
     for of, x in (("latex", None), ("plot_errors", None), ("plot", "lr"), ("plot", "steps")):
         assert "= 3, the run diverges." in sweep.caption(x, of=of, setup=False)

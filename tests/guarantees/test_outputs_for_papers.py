@@ -413,7 +413,7 @@ def test_each_measure_has_a_panel_and_a_rising_one_stays_in_view(rate):
     falling, rising = answers.plot_errors(x="steps").axes
     assert (falling.get_yscale(), rising.get_yscale(), rising.get_ylabel()) == ("log", "linear", "closeness")
     assert all(99 < line.get_ydata()[-1] < rising.get_ylim()[1] for line in rising.lines)
-    assert "The squared distance and closeness of" in answers.caption(of="plot_errors")
+    assert "The squared distance and the closeness of" in answers.caption(of="plot_errors")
     assert answers.plot_errors(x="steps", ax=Figure().subplots()).axes[0].get_yscale() == "log"
 
 
