@@ -44,6 +44,7 @@ TOO_MANY_FLIPS = "flip(w, v, count, p) got more faulty workers than the problem 
 _KIND_BY_NDIM = {1: "shared", 2: "per-worker"}
 
 _ENTRIES_AT_ONCE = 2**16
+_COLUMNS_AT_ONCE = 2**13
 _WRITABLE = ("numpy", "cupy")  # the libraries whose slices can be written
 
 Tick = Callable[[int], None] | None  # it gets the number of every step
@@ -209,7 +210,12 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
 
     def mean(self, v: ndarray) -> ndarray:
         self._check("mean", v, 2)
-        return self.xp.mean(self._weighted(v), axis=0)
+        d = v.shape[1]
+        if d <= _COLUMNS_AT_ONCE or distinct_rows(v) is v:
+            return self.xp.mean(self._weighted(v), axis=0)
+        # One long row that is repeated: its pieces stay in the cache, and weights need no array of all rows.
+        ends = np.linspace(0, d, math.ceil(d / _COLUMNS_AT_ONCE) + 1).astype(int).tolist()
+        return self.xp.concat([self.mean(v[:, first:end]) for first, end in itertools.pairwise(ends)])
 
     def _weighted(self, v: ndarray) -> ndarray:
         """Each worker's row times its weight, which is 1 if the workers are equal."""
@@ -533,6 +539,7 @@ class Run:
         self.t = 0
         self.paused_at = -1
         self.slides = self.world.keeps_queues and xp.__name__.startswith(_WRITABLE)
+        self._measures_average = True
         self._begin()
 
     # --- how the state and its sum are kept ---
@@ -653,7 +660,8 @@ class Run:
         self.advance(plan.steps + 1, tick)
         if self.out.diverged:
             return self.out
-        self.out.at_average[:] = measure(plan, self._average(), self.world, plan.hyper(plan.steps))
+        if self._measures_average:
+            self.out.at_average[:] = measure(plan, self._average(), self.world, plan.hyper(plan.steps))
         self.out.means[:] /= plan.counted("mean")
         return self.out
 
@@ -665,7 +673,8 @@ def distinct_rows(v: ndarray) -> ndarray:
 
 def is_finite(s: ArrayState, xp: ModuleType) -> bool:
     """Whether all numbers of a state are finite."""
-    return all(xp.all(xp.isfinite(distinct_rows(field))) for field in s)
+    # A sum needs no further array, but it may overflow by itself.
+    return all(xp.isfinite(xp.sum(rows)) or xp.all(xp.isfinite(rows)) for rows in map(distinct_rows, s))
 
 
 def _differences(models: ndarray, xp: ModuleType) -> ndarray | float:

@@ -118,6 +118,11 @@ def quick_errors() -> Iterator[None]:
         _may_be_quick.reset(token)
 
 
+def is_in_search() -> bool:
+    """Whether this is one of the tuner's runs, of which it reads only the records."""
+    return _may_be_quick.get()
+
+
 def may_have_rough_errors(problem: object, measure_name: str) -> bool:
     """Whether a search may estimate this measure from a part of the problem's samples."""
     if getattr(problem, "_draws_rows", False):  # a linear model with batches

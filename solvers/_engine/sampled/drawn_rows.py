@@ -17,9 +17,16 @@ from typing import cast
 import numpy as np
 from numpy import ndarray
 
-from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld, LeavesWorkersOut, distinct_rows, to_host
+from verify_rates.solvers._engine.arrays import (
+    ArrayState,
+    ArrayWorld,
+    LeavesWorkersOut,
+    distinct_rows,
+    for_each_worker,
+    to_host,
+)
 from verify_rates.solvers._engine.plan import Generators, Plan
-from verify_rates.solvers._engine.sampled.reading import GRADIENTS, Round, Step, is_zero, pools
+from verify_rates.solvers._engine.sampled.reading import COINS, GRADIENTS, Round, Step, is_zero, pools
 from verify_rates.solvers._tracing.graph import DECISIONS, FUNCTIONS, NUMBER, Node
 from verify_rates.solvers._worker_weights import has_weights, weights_of
 from verify_rates.solvers.words import Kind
@@ -228,8 +235,9 @@ class RoundOnDrawnRows:
             return next(one for one in rows if getattr(one, "ndim", 0) == 2)
         if op == "compress":
             return cast(Callable[..., ndarray], w.compressor)(rows[0], self._gens(w.gens), self.xp)
-        if op == "each":
-            heads = np.array([[gen.random() < rows[0]] for gen in self._gens(w.gens)])
+        if op in COINS:
+            chances = for_each_worker(cast(float, rows[0]), self.plan.n)
+            heads = np.array([[w.gens[i].random() < chances[i]] for i in self.drawn])
             return self.xp.where(self.xp.asarray(heads), rows[1], rows[2])
         return self._call(op, rows)
 

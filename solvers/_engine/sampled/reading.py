@@ -24,18 +24,20 @@ from verify_rates.solvers._tracing.time_dependence import MAX_PERIOD
 from verify_rates.solvers.words import Kind
 
 GRADIENTS = frozenset({"grad", "full_grad", "grad_pair"})
+COINS = frozenset({"each", "independent_each"})  # every worker tosses one
 # A worker's row of the result depends on its own rows alone.
 ROW_BY_ROW = frozenset(
     {
         *FUNCTIONS,
         *GRADIENTS,
-        *("field", "spread", "sample", "each", "compress", "gathered", "seldom", "masked", "operate"),
+        *COINS,
+        *("field", "spread", "sample", "compress", "gathered", "seldom", "masked", "operate"),
         *("sqrt", "log", "times", "divide", "outside", "sign", "clip", "rescale"),
         *("coordinate_mean", "dct", "idct", "part", "newton_schulz", "orthogonalise"),
     }
 )
 # These compute or draw for all workers.
-_OF_ALL_WORKERS = frozenset({"prox", "uneven_grad", "flip", "tree_mean", "masked", "independent_each"})
+_OF_ALL_WORKERS = frozenset({"prox", "uneven_grad", "flip", "tree_mean", "masked"})
 
 
 class NeedsAllWorkers(Exception):
@@ -199,7 +201,7 @@ class _Reader:
             raise self._refusal(f"the step calls {word}" if word in _OF_ALL_WORKERS else "each has a queue of messages")
         elif word == "compress":
             self._note_message()
-        elif word in ("grad", "each"):
+        elif word == "grad" or word in COINS:
             self.draws.append(self._draws_a_gradient if word == "grad" else 1)
         self.pairs += word == "grad_pair"
         self.stale_reads += word == "stale"
@@ -252,4 +254,4 @@ class _Reader:
             return "gradients"
         if node.op == "compress" and node.type is Kind.PER_WORKER and self.compressor_draws != 0:
             return "random messages"
-        return "coins" if node.op == "each" else ""
+        return "coins" if node.op in COINS else ""

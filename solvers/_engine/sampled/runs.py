@@ -20,6 +20,7 @@ from numpy import ndarray
 
 from verify_rates._support.calls import until_next_call
 from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld, Run, distinct_rows, is_finite, to_host, world_of
+from verify_rates.solvers._engine.batched_measures import is_in_search
 from verify_rates.solvers._engine.plan import DrawnRounds, Plan, Seed, Trial
 from verify_rates.solvers._engine.sampled.drawn_rows import RoundOnDrawnRows
 from verify_rates.solvers._engine.sampled.idle_workers import can_leave_out
@@ -169,6 +170,7 @@ class CompactRun(SampledRun):
         self._state = compact_start(self.plan, self.world.xp)
         self._sums: dict[str, ndarray] = {}
         self._stays = stays_at_start(self.plan)
+        self._measures_average = not is_in_search()
         self.world.remembers_start = True
 
     def step(self, s: ArrayState, h: NamedTuple, stop: int) -> ArrayState:

@@ -103,9 +103,9 @@ def first_step(experiment: Experiment) -> History:
         hyper = {experiment._open_rate: TRIAL_RATE} | hyper
     if experiment.steps:  # a value may be a formula in the number of steps
         hyper = in_numbers(experiment, hyper)
+    one_step = replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None)
     with only_the_start():
-        one_step = replace(experiment, hyper=hyper, steps=1, seeds=1, every=None, until=None)
-    trial = run(one_step._with_choices(experiment._chosen & {"tau"}))
+        trial = run(one_step._with_choices(experiment._chosen & {"tau"}))
     if schedules := _schedules(experiment, hyper):  # within one step they are constants
         return replace(trial, setup=replace(setup_of(trial), hyper={**setup_of(trial).hyper, **schedules}))
     return trial

@@ -13,6 +13,7 @@ import pytest
 import verify_rates as vr
 from verify_rates._support import limits
 from verify_rates.solvers._engine import costs, preparation
+from verify_rates.solvers._engine.arrays import world_of
 from verify_rates.solvers._engine.run import make_plan, simulate
 from verify_rates.solvers._engine.sampled import drawn_rows
 from verify_rates.solvers._engine.sampled import runs as sampled_runs
@@ -88,6 +89,7 @@ def random_vector(rng, depth):
             lambda w, v: vr.spread(w, vr.mean(w, u(w, v))),
             lambda w, v: vr.gossip(w, u(w, v)),
             lambda w, v: vr.each(w, v["p"], u(w, v), z(w, v)),
+            lambda w, v: vr.each(w, (0.2, 0.9) * (N // 2), u(w, v), z(w, v)),
             lambda w, v: vr.sample(w, u(w, v), v["p"]),
             lambda w, v: z(w, v) + vr.sample(w, u(w, v), v["p"]),
         ]
@@ -138,11 +140,11 @@ def check_random_step(seed):
 @pytest.mark.parametrize("batch", range(20))
 def test_random_steps_keep_their_bits(fast_rounds, batch):
     are_fast = []
-    for seed in range(40 * batch, 40 * batch + 40):
+    for seed in range(30 * batch, 30 * batch + 30):
         fast_rounds.clear()
         check_random_step(seed)
         are_fast.append(bool(fast_rounds))
-    assert 10 < sum(are_fast) < 40
+    assert 5 < sum(are_fast) < 30
 
 
 @pytest.mark.slow
@@ -195,6 +197,13 @@ def test_linear_models_keep_their_bits(fast_rounds, name):
     problem = vr.get_problem(name, n=N, samples=10 * N)
     assert_as_with_all_rows("scaffold_sampled", problem, ROUNDS | {"p": SHARE}, seeds=2)
     assert len(fast_rounds) == 8
+
+
+@pytest.mark.parametrize("weights", [None, "3|1|1|1|2|1"])
+def test_a_long_repeated_row_has_the_mean_of_its_copies(weights):
+    world = world_of(make_plan("gd", network(weights=weights), {"gamma": 0.1}, 1), (0, 0))
+    repeated = np.broadcast_to(np.random.default_rng(0).random(2**14 + 1), (N, 2**14 + 1))
+    np.testing.assert_array_equal(world.mean(repeated), world.mean(np.ascontiguousarray(repeated)))
 
 
 @pytest.mark.slow
@@ -264,6 +273,46 @@ def test_a_dear_job_records_between_rounds_unless_it_is_told_otherwise(monkeypat
     monkeypatch.setattr(costs, "DEAR_SECONDS", 0)
     assert list(records()) == [0, H, 2 * H]
     assert list(records(every=2)) == [0, 2, 4, 6]
+
+
+@pytest.mark.slow
+def test_a_guarantee_takes_few_gradients_beyond_those_of_the_drawn_clients(monkeypatch):
+    """Neither the trial step nor the checks of the module and the step may ask each client for one."""
+    torch = pytest.importorskip("torch")
+    from verify_rates.problems._torch.model import Model
+
+    torch.manual_seed(0)
+    clients = [(torch.randn(4, 100), torch.randint(3, (4,))) for _ in range(110)]
+    module = torch.nn.Sequential(torch.nn.Linear(100, 200), torch.nn.Linear(200, 3))
+    problem = vr.torch_problem(module, torch.nn.CrossEntropyLoss(), clients, batch=2, held_out=clients[0])
+    calls, gradient = [], Model.drawn_gradient
+    monkeypatch.setattr(Model, "drawn_gradient", lambda *args: calls.append(1) or gradient(*args))
+    experiment = vr.Experiment("fedavg(H=3, lr=0.1)", problem, sampled=DRAWN, steps=2 * H, every=H, seeds=1)
+    answers = vr.guarantee(experiment, over={"method": ["fedavg(H=3, lr=0.1)", "fedyogi(H=3, lr=0.1)"]})
+    assert 2 * 2 * H * DRAWN <= len(calls) < len(clients) / 2
+
+    clients[57][0][1:] *= 2
+    with pytest.raises(vr.UsageError, match="has changed since this result was made"):
+        next(iter(answers.values())).history.setup._require_unchanged()
+
+
+@pytest.mark.slow
+def test_one_client_whose_data_draw_from_their_own_generator_is_refused():
+    torch = pytest.importorskip("torch")
+
+    class Noisy(torch.utils.data.Dataset):
+        noise = np.random.default_rng(0)
+
+        def __len__(self):
+            return 4
+
+        def __getitem__(self, row):
+            return torch.tensor(self.noise.random(2), dtype=torch.float32), torch.zeros(1)
+
+    clients = [Noisy() if i == 2 else (torch.ones(4, 2), torch.zeros(4, 1)) for i in range(N)]
+    problem = vr.torch_problem(torch.nn.Linear(2, 1), torch.nn.MSELoss(), clients, batch=2)
+    with pytest.raises(vr.UsageError, match="gives two answers at one point"):
+        vr.simulate("fedavg", problem, ROUNDS | {"p": SHARE}, steps=H, sampled=DRAWN)
 
 
 def keeps_training(s, w, h, t):

@@ -31,6 +31,7 @@ from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._support.lists import join_with_and
 from verify_rates.problems._gradient_accumulation import is_noisy
+from verify_rates.solvers._engine.sampled.last_states import of_each_seed
 from verify_rates.solvers._hyper.open_values import declaring_line, follows_sample, open_values, undeclared_values
 
 KNOWN_MINIMUM = 1e-6  # a narrower interval around f* counts as its value
@@ -118,7 +119,7 @@ def _find_in_measure(answer: Guarantee, timed: str) -> Iterator[Caveat]:
 
 
 def _keeps_own_models(answer: Guarantee) -> bool:
-    return answer.history.final["x"].ndim == 3  # seeds, workers and coordinates
+    return of_each_seed(answer.history.final, "x")[0].ndim == 2  # workers and coordinates
 
 
 def count_steps_to_test(answer: Guarantee) -> float:
