@@ -123,7 +123,7 @@ class Behaviour:
 def behaviours_of(problem: Oracle, compressor: object, graphs: Iterable[Graph]) -> tuple[Behaviour, ...]:
     """Return those of the parts of a run that a user wrote.  The ``graphs`` of the step name its operators."""
     named = dict.fromkeys(getattr(node.value, "operator", None) for graph in graphs for node in graph.nodes)
-    is_brief = getattr(problem, "_is_probed_briefly", False)
+    is_brief = getattr(problem, "_is_large", False)
     parts = [Part("problem", problem, problem.d, is_brief)] if _has_own_code(problem) else []
     parts += [Part("compressor", one, problem.d) for one in _links(compressor) if is_own(one)]
     parts += [Part("operator", kind, problem.d) for kind in named if kind and not kind.__module__.startswith(PACKAGE)]

@@ -110,7 +110,7 @@ class History(Plain, Packed):
         sends back is not counted.  ``vr.simulate`` counts as ``vr.traffic`` does;
         ``settings["bits"]`` says what was counted.  They are NaN if it cannot count every message.
     rounds : (R,) communication rounds finished up to that step.  ``vr.simulate`` counts the steps that send.
-    final : the last state of every seed: per field an array (seeds, ...).
+    final : the last state of every seed: per field an array (seeds, ...).  A large run makes it when it is read.
     states : per field (seeds, R, ...) if asked for, else None.
     diverged : (seeds,) whether the state left the finite numbers;
         values are NaN from there on, and means and at_average are NaN.

@@ -10,6 +10,7 @@ import importlib.metadata
 import platform
 from collections.abc import Mapping
 from functools import cache
+from typing import cast
 
 import numpy as np
 
@@ -17,7 +18,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers._engine.curves import curves, drift_apart
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Plan, Trial
-from verify_rates.solvers._engine.sampled.last_states import LastStates
+from verify_rates.solvers._engine.sampled.last_states import LastStates, Stored
 from verify_rates.solvers._weighted_samples import ROUND_START
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -41,8 +42,9 @@ def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> 
 
     final: Mapping[str, np.ndarray]
     if stacked["final"].dtype == object:  # of compact runs
-        stored = {name: list(stacked["final"][:, k]) for k, name in enumerate(plan.shapes) if name != ROUND_START}
-        final = LastStates(stored, plan.shapes)
+        fields = zip(plan.shapes.items(), stacked["final"].T, strict=True)
+        stored = {name: Stored(list(field), shape) for (name, shape), field in fields if name != ROUND_START}
+        final = LastStates(cast(dict[str, np.ndarray], stored))
     else:
         final = by_field(stacked["final"])
     return History(

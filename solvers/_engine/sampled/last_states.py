@@ -2,41 +2,35 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections import UserDict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 
 import numpy as np
 
 
-class LastStates(Mapping[str, np.ndarray]):
-    """For each field, the array (seeds, ...) that ``History.final`` promises.  It is made when it is first read.
+@dataclass(frozen=True, repr=False)
+class Stored:
+    """One field of all seeds, in the run's format.  A single row stands for those of all workers."""
 
-    ``stored`` has each field for all seeds, in the run's format.  A single row stands for those of all workers.
-    """
-
-    def __init__(self, stored: Mapping[str, Sequence[np.ndarray]], shapes: Mapping[str, tuple[int, ...]]) -> None:
-        self._stored = dict(stored)
-        self._shapes = dict(shapes)
-        self._arrays: dict[str, np.ndarray] = {}
-
-    def __getitem__(self, name: str) -> np.ndarray:
-        if name not in self._arrays:
-            fields = [np.broadcast_to(field, self._shapes[name]) for field in self._stored[name]]
-            self._arrays[name] = np.array(fields, float)
-        return self._arrays[name]
-
-    def __contains__(self, name: object) -> bool:
-        return name in self._stored
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._stored)
-
-    def __len__(self) -> int:
-        return len(self._stored)
+    by_seed: Sequence[np.ndarray]
+    shape: tuple[int, ...]
 
     def __repr__(self) -> str:
-        return f"<the last values of {', '.join(self)}>"
+        return f"<an array of shape {(len(self.by_seed), *self.shape)}>"
+
+
+class LastStates(UserDict[str, np.ndarray]):
+    """``History.final``, whose arrays (seeds, ...) are made when they are first read."""
+
+    def __getitem__(self, name: str) -> np.ndarray:
+        field = self.data[name]
+        if isinstance(field, Stored):
+            self.data[name] = np.array([np.broadcast_to(one, field.shape) for one in field.by_seed], float)
+        return self.data[name]
 
 
 def of_each_seed(final: Mapping[str, np.ndarray], name: str) -> Sequence[np.ndarray]:
     """Return a field of ``History.final`` without a copy.  Equal rows of all workers may come as one."""
-    return final._stored[name] if isinstance(final, LastStates) else list(final[name])
+    field = final.data[name] if isinstance(final, LastStates) else final[name]
+    return field.by_seed if isinstance(field, Stored) else list(field)

@@ -32,6 +32,7 @@ from verify_rates.solvers.words import Kind
 
 FEWEST_ENTRIES = 2**17  # of all workers' vectors; with fewer, reading a round takes as long as their arithmetic
 MOST_FLAT_ENTRIES = 2**21  # a larger state stays compact
+MOST_BUSY_SHARE = 0.5  # compiled code takes about half the time for an entry, and less memory
 
 NewWorld = Callable[..., ArrayWorld]
 
@@ -92,6 +93,11 @@ def keeps_drawn_rows(plan: Plan, xp: ModuleType) -> bool:
 def is_compact(plan: Plan, xp: ModuleType = np) -> bool:
     """Whether the job's state is too large to be kept as one vector, and need not be."""
     return keeps_drawn_rows(plan, xp) and plan.size > MOST_FLAT_ENTRIES and not plan.keep_states
+
+
+def prefers_arrays(plan: Plan) -> bool:
+    """Whether the drawn rows of a compact job cost less than compiled code, which treats the rows of all."""
+    return is_compact(plan) and (plan.busy_share <= MOST_BUSY_SHARE or stays_at_start(plan))
 
 
 @contextmanager

@@ -21,6 +21,7 @@ with later():
     from joblib import cpu_count
 
 WORTH_PROCESSES = 30  # seconds of work that is left; a new process needs several for its imports and its data
+LARGE_MODEL = 4  # times as long, since each process also imports PyTorch and holds a copy of the data
 Item = TypeVar("Item")
 Answer = TypeVar("Answer")
 
@@ -49,7 +50,7 @@ def shared_out(
 
 @dataclass(frozen=True)
 class Pool:
-    """Where pieces of work of an unknown size are done.  The fields are arguments of ``shared_out``.
+    """Where pieces of work of an unknown size are done.  The first fields are arguments of ``shared_out``.
 
     Without ``jobs`` they begin in this process, and the rest goes to all cores once that promises to pay.  The clock
     decides only where a piece is done, and never its answer.
@@ -58,6 +59,7 @@ class Pool:
     jobs: int | None = None
     scheduler: str | None = None
     names: frozenset[str] = frozenset()
+    has_large_model: bool = False
 
     def or_local(self) -> Pool:
         """Return the same pool, or one on this machine if its cluster has closed."""
@@ -83,7 +85,7 @@ class Pool:
         seconds: list[float] = []
         for done, item in enumerate(items):
             left = len(items) - done
-            pays = left * min(seconds, default=0) > WORTH_PROCESSES
+            pays = left * min(seconds, default=0) > WORTH_PROCESSES * (LARGE_MODEL if self.has_large_model else 1)
             jobs = min(left, self.jobs or (cpu_count() if pays else 1))
             if jobs > 1 or self.scheduler:
                 files = sorted(filter(os.path.isfile, self.names))

@@ -142,7 +142,7 @@ def _probe(problem: Problem) -> np.ndarray:
     """A sum of the workers' gradients at one point.  It shows what no name leads to, such as a patched library."""
     rng = np.random.default_rng(0)
     x = problem.start + NEARBY * rng.standard_normal(problem.d)
-    if getattr(problem, "_is_probed_briefly", False) and hasattr(problem, "_few_gradients"):
+    if getattr(problem, "_is_large", False) and hasattr(problem, "_few_gradients"):
         return np.nan_to_num(problem._few_gradients(x)).sum(axis=0)
     return rng.standard_normal(problem.n) @ np.nan_to_num(problem.grads(x, rng.spawn(problem.n)))
 
