@@ -75,6 +75,11 @@ def test_a_round_takes_as_long_as_that_of_fedavg():
     network = {"n": N, "sampled": 2, "compute": "10ms", "latency": "50ms", "bandwidth": "1Gbit/s", "size": "1MB"}
     own, fedavg = vr.timeline(UNLIKE, {"gamma": 1}, **network), vr.timeline("local_sgd", {"H": 3}, **network)
     assert own.seconds_per_step == fedavg.seconds_per_step
+    runs = [
+        vr.simulate(method, PROBLEM, {"gamma": 0.1, "H": 3}, sampled=2, steps=9, engine="numpy")
+        for method in (UNLIKE, "local_sgd")
+    ]
+    assert np.array_equal(*(one.bits for one in runs))
 
 
 def test_a_missing_bound_has_its_reason():

@@ -418,7 +418,14 @@ class EventWorld(ThroughOperate):
         return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance, one.coarse)
 
     def independent_each(self, p: float | tuple[float, ...], a: Value, b: Value) -> Value:
-        """Only the traffic reads the probability, and it is a mean over the workers."""
+        """Only the traffic reads the probability, and it is a mean over the workers.
+
+        A model with or without its last local step is a whole vector either way.
+        """
+        if all(any(atom.dense and atom.of == 1 for atom in (*v.unsent, *v.ungossiped)) for v in (a, b)):
+            self.fetch(a)
+            self.fetch(b)
+            return self._fresh(self.meet(a.ready, b.ready))
         return self.each(sum(p) / len(p) if isinstance(p, tuple) else p, a, b)
 
     def sample(self, v, p):
