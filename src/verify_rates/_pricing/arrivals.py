@@ -6,17 +6,20 @@ Runs that are timed on it must take the same arrivals, or a slow worker would de
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
+from functools import lru_cache
 
 import numpy as np
 
 from verify_rates._pricing.number_formats import format_range, format_two_digits
 from verify_rates._support.lists import counted
-from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers, Seed, timing
+from verify_rates.theory._timeline.asynchronous.arrivals import OF_MEANS, AsynchronousWorkers, Seed, timing
 from verify_rates.theory._timeline.stragglers import varies
 
 MAX_AGE = 1024  # a run keeps at most so many earlier models, unless the user asks for more
+SHORT_LINES, EARLY_UPDATES = 1024, 512  # the few long time lines of a pace would leave early times several % off
 UNEVEN = 1.1  # between the workers' fractions of the updates; a smaller factor is not worth a word
 
 
@@ -38,6 +41,17 @@ def are_uneven(workers: AsynchronousWorkers, shares: np.ndarray) -> bool:
     return not is_by_chance and bool(shares.max() >= UNEVEN * shares.min())
 
 
+@lru_cache(maxsize=64)
+def _mean_ends(workers: AsynchronousWorkers) -> np.ndarray:
+    """Return the mean seconds of the first 0, 1, 2, ... rounds."""
+    ends = timing(workers).ends
+    if not workers.is_random:
+        return ends
+    rounds = math.ceil(EARLY_UPDATES / workers.buffer)
+    early = np.mean([workers.arrivals((OF_MEANS, line), rounds).ends for line in range(SHORT_LINES)], axis=0)
+    return np.concatenate([[0.0], early, early[-1] + ends[rounds + 1 :] - ends[rounds]])
+
+
 @dataclass(frozen=True)
 class FirstToFinish:
     """The ``delays`` of such a run.  Unlike a plain function, it can be compared, and it can be the key of a cache."""
@@ -46,6 +60,11 @@ class FirstToFinish:
 
     def __call__(self, seed: Seed, rounds: int) -> np.ndarray:
         return self.workers.ages(seed, rounds)
+
+    def seconds(self, rounds: np.ndarray) -> np.ndarray:
+        """Return when these numbers of rounds are done.  The first one waits for the first updates."""
+        means = timing(self.workers)._replace(ends=_mean_ends(self.workers))
+        return np.array([means.seconds(count) for count in rounds])
 
     def describe_rounds(self) -> str:
         workers = self.workers

@@ -233,8 +233,8 @@ class RunClock:
 
     def seconds(self, steps: np.ndarray) -> np.ndarray:
         """Return when each of these numbers of steps is done."""
-        if self._has_arrivals:  # the first rounds wait for the first updates
-            return np.array([timing(self._workers).seconds(count / self._steps_per_round) for count in steps])
+        if arrivals := self.arrivals():
+            return arrivals.seconds(steps / self._steps_per_round)
         if self._recording is None:
             return self._on_constant_link(steps) if self._warm_up else steps * self._pace
         link = _link_of(self._given)
