@@ -53,7 +53,7 @@ def _hash_rows(matrices: Sequence[Rows], most_columns: int | None) -> np.ndarray
     for A in matrices:
         rows, width = A.shape
         stride = math.ceil(width / most_columns) if most_columns else 1
-        factors = rng.integers(2**64, size=width, dtype=np.uint64)
+        factors = np.asarray(rng.integers(2**64, size=width, dtype=np.uint64))
         if isinstance(A, np.ndarray):
             height = max(1, _ENTRIES_AT_ONCE * stride // width)
             for first in range(0, rows, height):

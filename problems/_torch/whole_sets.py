@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 import os
 from collections.abc import Iterator, Mapping, Sequence, ValuesView
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -160,7 +160,8 @@ def _pool(sources: Sequence[Source]) -> Source:
     if columns[0] is not None and len(kinds) == 1:
         joined = map(torch.cat, zip(*map(tensors_in, columns), strict=True))
         return Source("held_out", Columns(mapped(lambda _: next(joined), columns[0])), chances=chances)
-    parts = [one.items if one.places is None else data.Subset(one.items, one.places.tolist()) for one in sources]  # type: ignore[arg-type]
+    sets = [(cast("data.Dataset[object]", source.items), source.places) for source in sources]
+    parts = [items if places is None else data.Subset(items, places.tolist()) for items, places in sets]
     return Source("held_out", data.ConcatDataset(parts), first.collate, chances=chances)  # type: ignore[arg-type]
 
 

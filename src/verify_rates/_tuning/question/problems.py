@@ -19,7 +19,7 @@ from verify_rates._tuning.question.error_measures import MEASURES
 from verify_rates._tuning.question.task import Task, describe_problem, is_strongly_convex
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem, problems
-from verify_rates.problems._data.datasets import Dataset, get_data
+from verify_rates.problems._data.datasets import Dataset, read_data
 from verify_rates.problems._default_tasks import TARGETS, default_tasks
 from verify_rates.problems.families.language import Language
 from verify_rates.solvers._losses import as_error, has_held_out, prefers_held_out, require_error, rises
@@ -156,6 +156,6 @@ def _peek_at_data(data: object, named: dict[str, str]) -> Dataset | None:
     data = named.get("data", data)
     options = {name: option(named[name]) for name in DATA_OPTIONS if name in named}
     try:
-        return None if data is None else get_data(data, **options)
+        return None if data is None else read_data(data, options)
     except UsageError:  # making the problem names the fault
         return None
