@@ -3,11 +3,13 @@
     ||g(x) - g(y)|| <= L ||x - y||,        <g(x) - g(y), x - y> >= mu ||x - y||^2.
 
 Lanczos steps on differences of gradients only propose directions.  A fault is a pair of points that breaks one of these
-inequalities by more than rounding can.  All workers search at once, each in its own row.
+inequalities by more than rounding can.  All workers search at once, each in its own row.  On large data, a
+few samples propose the steepest direction, which saves most passes.
 """
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Iterator
 from functools import partial
@@ -16,14 +18,15 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.problems._assumed.record import Assumed, describe_fault
-from verify_rates.problems._assumed.survey import FAR_SIDE, FEWEST_PASSES, MINIMISER, SLACK, Survey
+from verify_rates.problems._assumed.survey import FAR_SIDE, MINIMISER, SLACK, Survey
 from verify_rates.solvers._worker_weights import weighted_mean
 
 SHORT = 1e-2  # of a gradient step
 STEPS_TO_LARGEST = 6  # the least curvature takes far more
 NEARLY = 1.05  # once the curvature is this near to mu, a search for a lower one is not worth its work
 NUDGE = 1e-9  # of a random vector, which lets the search leave an invariant subspace
-SAMPLES, HIGH_SCORE = 500, 100.0  # for the point at which two classes share all probability
+SAMPLES, FEWEST_SAMPLES = 2000, 20  # that show the main direction of the data; of all workers, and of each
+HIGH_SCORE = 100.0  # at which two classes share all probability
 
 
 class Range(NamedTuple):
@@ -48,7 +51,9 @@ def _measure(survey: Survey, assumed: Assumed) -> Iterator[Range]:
     def search(x: np.ndarray, steps: int) -> Range:
         return survey.once(("curvature", is_pooled, x.tobytes(), steps), partial(_search, survey, is_pooled, x, steps))
 
-    if assumed.L is not None:
+    if assumed.L is not None and survey.is_large and survey.is_convex_linear_model:
+        yield survey.once(("main direction", is_pooled), partial(_along_main_direction, survey, is_pooled))
+    elif assumed.L is not None:
         for x in survey.once("steep points", partial(_steep_points, survey)):
             yield search(x, min(survey.passes, STEPS_TO_LARGEST))
     if assumed.mu is None:
@@ -62,24 +67,48 @@ def _measure(survey: Survey, assumed: Assumed) -> Iterator[Range]:
 
 
 def _steep_points(survey: Survey) -> list[np.ndarray]:
-    """A loss of one score bends most at 0, and the cross-entropy where two classes share all probability."""
-    points = [point for name, point in survey.points.items() if name != FAR_SIDE]
-    if survey.is_built_in and hasattr(survey.first, "loss") and survey.constants.convex:
-        points.insert(0, _tie_two_classes(survey) if hasattr(survey.first, "classes") else np.zeros(len(survey.x0)))
+    points = [_steepest_point(survey)] if survey.is_convex_linear_model else []
+    points += [point for name, point in survey.points.items() if name != FAR_SIDE]
     distinct = list({point.tobytes(): point for point in points}.values())
-    return distinct if survey.passes > FEWEST_PASSES else distinct[:1]
+    return distinct[:1] if survey.is_large else distinct
 
 
-def _tie_two_classes(survey: Survey) -> np.ndarray:
-    """Samples on one side of the data's main direction favour the first two classes, and the others the next two."""
+def _steepest_point(survey: Survey) -> np.ndarray:
+    """A loss of one score bends most at 0, and the cross-entropy where two classes share all probability.
+
+    Samples on one side of the data's main direction then favour the first two classes, and the others the next two.
+    """
     samples = vars(survey.first)["A"]
-    some = samples[:: max(1, samples.shape[0] // SAMPLES)]
-    direction = np.ones(samples.shape[1])
+    if samples.shape[1] == len(survey.x0):
+        return np.zeros(len(survey.x0))
+    direction, largest_score = _find_main_direction(survey, 0, samples.shape[0], SAMPLES)
+    return _for_classes(survey, HIGH_SCORE / (largest_score or 1) * direction, [1, 1, -1, -1])
+
+
+def _along_main_direction(survey: Survey, is_pooled: bool) -> Range:
+    offsets = vars(survey.first)["offsets"]
+    ends = offsets[[0, -1]] if is_pooled else offsets
+    count = max(FEWEST_SAMPLES, SAMPLES // (len(ends) - 1))
+    directions = (_find_main_direction(survey, first, last, count)[0] for first, last in itertools.pairwise(ends))
+    moves = SHORT * survey.step * _unit(np.array([_for_classes(survey, one, [1, -1]) for one in directions]))
+    x = survey.once("steepest point", partial(_steepest_point, survey))
+    return _of_secant(survey, is_pooled, x, moves, _gradients_after(survey, x, moves))
+
+
+def _find_main_direction(survey: Survey, first: int, last: int, count: int) -> tuple[np.ndarray, float]:
+    """Take power steps on about so many of these samples.  Return the direction, and their largest score along it."""
+    some = vars(survey.first)["A"][first : last : max(1, (last - first) // count)]
+    direction = np.ones(some.shape[1])
     for _ in range(STEPS_TO_LARGEST):
         direction = _unit(some.T @ (some @ direction))
-    signs = np.zeros(len(survey.x0) // len(direction))
-    signs[:4] = [1, 1, -1, -1][: len(signs)]
-    return HIGH_SCORE * np.outer(direction / (np.abs(some @ direction).max() or 1), signs).ravel()
+    return direction, float(np.abs(some @ direction).max())
+
+
+def _for_classes(survey: Survey, direction: np.ndarray, signs: list[int]) -> np.ndarray:
+    """Return the model whose first classes have these multiples of the direction as their weights."""
+    factors = np.zeros(len(survey.x0) // len(direction))
+    factors[: len(signs)] = signs[: len(factors)]
+    return np.outer(direction, factors).ravel()
 
 
 def _unit(rows: np.ndarray) -> np.ndarray:
@@ -113,7 +142,7 @@ def _search(survey: Survey, is_pooled: bool, x: np.ndarray, steps: int) -> Range
     eigenvalues, eigenvectors = np.linalg.eigh(hessians + hessians.swapaxes(1, 2))
     lowest, highest = ((eigenvectors[:, None, :, k] @ basis)[:, 0] for k in (0, -1))
     moves = [length * highest]
-    if steps > STEPS_TO_LARGEST or survey.passes > FEWEST_PASSES or eigenvalues.min() < 0:
+    if not survey.is_large or eigenvalues.min() < 0:
         moves += [length * lowest, survey.step * lowest]  # over a long way, rounding hides less of a small curvature
     found = [_of_secant(survey, is_pooled, x, move, _gradients_after(survey, x, move)) for move in moves]
     return Range(min(one.least for one in found), max(one.largest for one in found))

@@ -13,7 +13,7 @@ import numpy as np
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.problems._assumed.record import Assumed, describe_fault
-from verify_rates.problems._assumed.survey import FEWEST_PASSES, MINIMISER, SLACK, Survey
+from verify_rates.problems._assumed.survey import MINIMISER, SLACK, Survey
 from verify_rates.solvers._worker_weights import weighted_mean
 
 with later():
@@ -38,9 +38,11 @@ def find_faults(survey: Survey, assumed: Assumed) -> Iterator[str]:
     if not getattr(survey.problem, "stochastic", True) or (assumed.sigma2 is None and assumed.sigma2_star is None):
         return
     for number, (place, x) in enumerate(survey.points.items()):
+        if survey.is_large and assumed.expected_smoothness is not None and place != MINIMISER:
+            continue  # elsewhere that limit is loose, and costs a pass over the data
         pilot = survey.once(("pilot", place), partial(_Draws, survey, x, (number, 0)))
         fresh = survey.once(("fresh", place), partial(_Draws, survey, x, (number, 1)))
-        squares = pilot.first(PILOT if survey.passes > FEWEST_PASSES else PILOT_ON_LARGE_DATA)
+        squares = pilot.first(PILOT_ON_LARGE_DATA if survey.is_large else PILOT)
         rounding = survey.rounding(x, survey.gradients(x)) ** 2
         for limit in _limits(survey, assumed, place, squares):
             allowed = (1 + SLACK) * limit.variance + rounding + np.finfo(float).tiny

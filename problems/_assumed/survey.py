@@ -89,6 +89,14 @@ class Survey:
         entries = n * d * d if samples is None else samples.size * max(1, d / samples.shape[1] / SCORES_AT_ONCE)
         return int(np.clip(WORK / (entries + VECTOR_PASSES * n * d), FEWEST_PASSES, MOST_PASSES))
 
+    @property
+    def is_large(self) -> bool:
+        return self.passes == FEWEST_PASSES
+
+    @property
+    def is_convex_linear_model(self) -> bool:
+        return self.is_built_in and hasattr(self.first, "loss") and self.constants.convex
+
     @cached_property
     def step(self) -> float:
         """The length of a gradient step from the start."""

@@ -9,7 +9,7 @@ from problem_families import families
 
 import verify_rates as vr
 from verify_rates._support.calls import public_call
-from verify_rates.problems._assumed import noise
+from verify_rates.problems._assumed import noise, survey
 from verify_rates.problems._assumed.faults import find_fault, find_fault_of_letters
 from verify_rates.problems._assumed.record import Assumed
 from verify_rates.problems._assumed.survey import survey_of
@@ -174,3 +174,14 @@ def test_a_second_bound_takes_no_further_gradient(monkeypatch):
         assert find_fault(problem, start_of(problem), assumed) == ""
         monkeypatch.setattr(problem, "grads", None)
         assert find_fault(problem, start_of(problem), assumed._replace(L=6)) == ""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["logistic", "ridge", "softmax"])
+@pytest.mark.parametrize("constant", ["L", "L_max"])
+def test_on_large_data_a_few_samples_show_the_steepest_direction(name, constant, monkeypatch):
+    monkeypatch.setattr(survey, "WORK", 0)
+    problem, per_worker = PROBLEMS[name](), constant == "L_max"
+    assert fault_of(problem, per_worker) == ""
+    wrong = declaring(problem, **{constant: getattr(problem.constants, constant) / OFF})
+    assert "two gradients" in fault_of(wrong, per_worker)
