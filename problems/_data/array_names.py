@@ -36,7 +36,8 @@ def choose_arrays(
     dropped = _find_dropped(path, names, drop, purpose)
     sets = {name: _split_name(name)[0] for name in names}
     with_samples = {sets[name] for name in names if _is_usual("samples", name) and name not in dropped}
-    held_out = next((one for one in ("test", "validation") if one in with_samples), "") if purpose.is_test else ""
+    with_labels = [one for one in ("test", "validation") if one in with_samples and list(sets.values()).count(one) > 1]
+    held_out = with_labels[0] if purpose.is_test and with_labels else ""
     own = [name for name in names if sets[name] in ((held_out,) if held_out else ("", "train"))]
 
     def named(role: str, given: Column = None) -> list[str]:
@@ -76,7 +77,7 @@ def _find_dropped(path: str, names: Sequence[str], drop: Columns, purpose: Purpo
 
 
 def _is_usual(role: str, name: str) -> bool:
-    return re.fullmatch(_USUAL[role], _split_name(name)[1], re.IGNORECASE) is not None
+    return re.fullmatch(_USUAL[role], name if role == "client" else _split_name(name)[1], re.IGNORECASE) is not None
 
 
 def _split_name(name: str) -> tuple[str, str]:

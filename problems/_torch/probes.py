@@ -104,10 +104,11 @@ class Prober:
 
     def probe(self, seed: int = 0, centre: float = CENTRE) -> Probed:
         generator = torch.Generator().manual_seed(seed)
+        is_detached = not any(map(_is_trained, self.outputs.values()))  # a module may do so in evaluation mode
         probes = {
             id(output): (centre + SPREAD * (torch.rand(output.shape, generator=generator) - 0.5)).to(output.detach())
             for output in self.outputs.values()
-            if _is_trained(output) and output.ndim
+            if (is_detached or _is_trained(output)) and output.ndim
         }
         for probe in probes.values():
             probe.requires_grad_()

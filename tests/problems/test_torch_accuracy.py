@@ -282,6 +282,12 @@ def test_an_accuracy_that_cannot_be_told_is_refused_but_the_model_trains(X, caus
     assert np.isfinite(vr.simulate("sgd", problem, {"lr": 0.01}, steps=1).values["held_out_loss"]).all()
 
 
+def test_a_module_may_detach_its_scores_in_evaluation_mode(X):
+    module = layer_of(lambda own, x: own.main(x) if own.training else own.main(x).detach(), main=nn.Linear(FEATURES, 2))
+    y = torch.randint(2, (ROWS,))
+    assert accuracy_of(module, nn.CrossEntropyLoss(), X, y) == share(module(X).argmax(1) == y)
+
+
 def test_stacked_heads_and_a_second_sigmoid_are_refused(X):
     y = torch.randint(2, (ROWS,))
     module = with_heads(lambda *heads: torch.stack(heads))
