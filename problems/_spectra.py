@@ -311,7 +311,11 @@ def spectra(A: Matrix, weights: np.ndarray, parts: Sequence[Matrix], *, needs_lo
     means = (np.full(size, 1.0 / size) for size in sizes)
     if A.size < LARGE or A.shape[1] > min(MANY_COLUMNS, *sizes):
         workers = [_spectrum(part, mean, needs_low) for part, mean in zip(parts, means, strict=True)]
-        return Spectra(workers, _spectrum(A, weights, needs_low))
+        is_large_and_dense = isinstance(A, np.ndarray) and A.size >= LARGE
+        if not is_large_and_dense or A.shape[1] > min(MANY_COLUMNS, A.shape[0]):
+            return Spectra(workers, _spectrum(A, weights, needs_low))
+        moments, error = gram(A, weights)
+        return Spectra(workers, _spectrum_of_gram(moments, error, A, needs_low), moments)
 
     # The matrix of all data is sum_i p_i G_i, which saves a second pass.  A term of this sum has n + 3 roundings:
     # three in the share p_i, the product, and n - 1 additions.  The Frobenius norm bounds the norm of |G_i|.

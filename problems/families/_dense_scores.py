@@ -1,6 +1,7 @@
-"""The losses and accuracies of many softmax models on large dense data, in one pass.
+"""The scores of softmax models on large dense data, in blocks of rows that suit BLAS.
 
-The models are (points, features, classes).  Only differences of scores matter, which saves the product for one class.
+A model is (features, classes).  One pass gives the losses or accuracies of many.  There only differences of scores
+matter, which saves the product for one class.
 """
 
 from __future__ import annotations
@@ -11,10 +12,28 @@ import numpy as np
 
 from verify_rates.problems._classes import right_answers
 
-ROWS_AT_ONCE = 512  # with fewer, BLAS would mostly copy the models
+SMALL_PRODUCT = 750_000  # multiplications; OpenBLAS takes so few without copying the factors, and is twice as fast
+FEWEST_ROWS, USUAL_ROWS = 32, 512  # of a block; with fewer, BLAS would mostly copy the models
 FLOAT32_ROUNDING = 2.0**-24
 UNDERFLOW = 1e-15  # is added to each length; what float32 loses of tiny numbers is far below its square
 MOST_CLOSE = 0.25  # the share of the samples that is worth picking
+
+
+def blocks_for(A: np.ndarray, columns: int) -> list[slice]:
+    """Return the blocks of rows for a product with so many columns."""
+    height = SMALL_PRODUCT // (A.shape[1] * columns)
+    height = height if height >= FEWEST_ROWS else USUAL_ROWS
+    return [slice(first, first + height) for first in range(0, len(A), height)]
+
+
+def times(A: np.ndarray, X: np.ndarray) -> np.ndarray:
+    """Return ``A @ X``."""
+    return np.concatenate([A[rows] @ X for rows in blocks_for(A, X.shape[1])])
+
+
+def transposed_times(A: np.ndarray, Z: np.ndarray) -> np.ndarray:
+    """Return ``A.T @ Z``."""
+    return np.transpose(sum(Z[rows].T @ A[rows] for rows in blocks_for(A, Z.shape[1])))
 
 
 def _leads(A: np.ndarray, models: np.ndarray, dtype: type) -> Iterator[tuple[slice, np.ndarray]]:
@@ -24,8 +43,7 @@ def _leads(A: np.ndarray, models: np.ndarray, dtype: type) -> Iterator[tuple[sli
     """
     W = models.transpose(2, 0, 1)
     stacked = (W[1:] - W[0]).reshape(-1, A.shape[1]).astype(dtype)
-    for first in range(0, len(A), ROWS_AT_ONCE):
-        rows = slice(first, first + ROWS_AT_ONCE)
+    for rows in blocks_for(A, len(stacked)):
         block = A[rows].astype(dtype, copy=False)
         leads = np.empty((*W.shape[:2], len(block)), dtype)
         leads[0] = 0
@@ -68,6 +86,6 @@ class Accuracies:
     def _count_right(self, model: np.ndarray, margins: np.ndarray) -> float:
         is_close = np.abs(margins) <= self.errors * (np.linalg.norm(model) + UNDERFLOW)
         if is_close.mean() > MOST_CLOSE or not np.isfinite(margins).all():
-            return right_answers(self.A @ model, self.labels)
+            return right_answers(times(self.A, model), self.labels)
         clear = np.count_nonzero(margins[~is_close] > 0)
         return clear + right_answers(self.A[is_close] @ model, self.labels[is_close])

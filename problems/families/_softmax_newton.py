@@ -19,6 +19,7 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates.problems._classes import cross_entropies, shares_of
 from verify_rates.problems._minimisers import newton
+from verify_rates.problems.families._dense_scores import blocks_for, times, transposed_times
 
 with later():
     from scipy import linalg
@@ -26,7 +27,6 @@ with later():
 
 ORDER = 2400  # of the part of the Hessian that is factorised
 MOST_CLASSES = 40  # with more, too few axes are left, and the pairs of classes are too many
-ROWS_AT_ONCE = 96  # they stay in the cache, and OpenBLAS multiplies them without packing
 FAINT = 2e-3  # for a pair of classes, the samples with a smaller product of shares are thinned out at random
 ROUGHEST, FINEST = 0.3, 1e-3  # relative residuals of conjugate gradients
 WORTH_FACTORISING = 4  # products in the last Newton step
@@ -45,7 +45,6 @@ class DenseSearch:
     ) -> None:
         self.A, self.labels, self.weights, self.lam = A, labels, weights, lam
         self.shape = (A.shape[1], classes)
-        self.blocks = [slice(first, first + ROWS_AT_ONCE) for first in range(0, len(A), ROWS_AT_ONCE)]
         variances, axes = linalg.eigh(moments)
         self.variances, self.axes = np.maximum(variances[::-1], 0.0), np.ascontiguousarray(axes[:, ::-1])
         self.A32 = A.astype(np.float32)
@@ -68,8 +67,7 @@ class DenseSearch:
     def _move_to(self, x: np.ndarray) -> None:
         """One pass over the samples serves the value, the gradient and the Hessian at a point."""
         if not np.array_equal(x, self.point):
-            X = x.reshape(self.shape)
-            self.point, self.scores, self.slope = x, np.concatenate([self.A[rows] @ X for rows in self.blocks]), None
+            self.point, self.scores, self.slope = x, times(self.A, x.reshape(self.shape)), None
 
     def value(self, x: np.ndarray) -> float:
         self._move_to(x)
@@ -79,7 +77,7 @@ class DenseSearch:
         self._move_to(x)
         if self.slope is None:
             slopes = self.weights[:, None] * (shares_of(self.scores) - (self.labels[:, None] == range(self.shape[1])))
-            self.slope = np.ravel(sum(slopes[rows].T @ self.A[rows] for rows in self.blocks), order="F") + self.lam * x
+            self.slope = transposed_times(self.A, slopes).ravel() + self.lam * x
         return self.slope
 
     def solve(self, x: np.ndarray, g: np.ndarray) -> np.ndarray:
@@ -101,11 +99,11 @@ class DenseSearch:
     def _hessian(self, shares: np.ndarray) -> LinearMap:
         p, weighted = shares.astype(np.float32), (self.weights[:, None] * shares).astype(np.float32)
 
-        def times(V: np.ndarray) -> np.ndarray:
+        def multiply(V: np.ndarray) -> np.ndarray:
             # A shift of all scores changes no loss.  Float32 would give it a curvature, so it is taken out twice.
             centred = (V - V.mean(axis=1, keepdims=True)).astype(np.float32)
             total = np.zeros(V.shape[::-1], np.float32)
-            for rows in self.blocks:
+            for rows in blocks_for(self.A, self.shape[1]):
                 moves = self.A32[rows] @ centred
                 moves -= np.vecdot(p[rows], moves)[:, None]
                 moves *= weighted[rows]
@@ -113,7 +111,7 @@ class DenseSearch:
             self.products += 1
             return (total - total.mean(axis=0, dtype=float)).T + self.lam * V
 
-        return times
+        return multiply
 
     def _renew_preconditioner(self, shares: np.ndarray, size: float) -> None:
         """The first steps are rough, so the mean curvature suffices until one takes many products."""

@@ -21,7 +21,7 @@ from verify_rates.problems._rounding import U, down, gamma, up
 from verify_rates.problems._spectra import LARGE, gram, row_blocks
 from verify_rates.problems.base import Kernels, host
 from verify_rates.problems.families import _softmax_newton
-from verify_rates.problems.families._dense_scores import Accuracies, mean_losses
+from verify_rates.problems.families._dense_scores import Accuracies, mean_losses, times, transposed_times
 from verify_rates.problems.families.glm import DENSE_HESSIAN, LIBM, NEWTON_RTOL, Loss, _LinearProblem
 from verify_rates.solvers._engine.arrays import to_host
 from verify_rates.solvers._worker_weights import weighted_mean
@@ -37,7 +37,8 @@ with later():
 
 MOST_CLASSES = 1000
 _SCORES_AT_ONCE = 2**16  # of a block of rows at many points; they stay in the processor's cache
-_GATHERED = 2**22  # entries of the batches of all workers that are copied at once
+_GATHERED = 2**22  # entries of a worker's batches that are copied at once
+_IN_CACHE = 2**17  # entries of the batches, points and gradients of the workers that are treated together
 _VECTORS = 12  # of length d, and of the size of the scores, which the search for x* holds at once
 _MOST_PRODUCTS = 2000  # with the Hessian, in one Newton step
 
@@ -88,7 +89,7 @@ class Softmax(_LinearProblem):
         return xp.reshape(x, (*x.shape[:-1], -1, self.classes))
 
     def _scores(self, A: Matrix, x: np.ndarray) -> np.ndarray:
-        return A @ self._matrices(x)
+        return times(A, self._matrices(x)) if _is_large_and_dense(A) else A @ self._matrices(x)
 
     def _losses(self, z: np.ndarray, y: np.ndarray) -> np.ndarray:
         return cross_entropies(z, y)
@@ -106,8 +107,11 @@ class Softmax(_LinearProblem):
         self, x: np.ndarray, parts: Iterable[tuple[Matrix, np.ndarray]], xp: ModuleType = np
     ) -> Iterator[np.ndarray]:
         for i, (A, y) in enumerate(parts):
-            slopes = self._slopes(A @ self._matrices(x if x.ndim == 1 else x[i, :], xp), y, xp)
-            yield xp.reshape(A.T @ (slopes / y.shape[0]), (-1,))
+            X = self._matrices(x if x.ndim == 1 else x[i, :], xp)
+            if xp is np and self._has_large_rows:
+                yield transposed_times(A, self._slopes(times(A, X), y, np) / len(y)).ravel()
+            else:
+                yield xp.reshape(A.T @ (self._slopes(A @ X, y, xp) / y.shape[0]), (-1,))
 
     def _full(self, x: np.ndarray, xp: ModuleType) -> np.ndarray:
         if xp is np or self._stays_sparse:
@@ -144,14 +148,20 @@ class Softmax(_LinearProblem):
     def _sampled_for_seeds(self, x: np.ndarray, rows: np.ndarray, *, is_sparse: bool = False) -> np.ndarray:
         """The gradients of the batches (n, seeds, batch), at the points (1 or n, seeds, d)."""
         n, seeds, batch = rows.shape
-        if self._stays_sparse or rows.size * self.A.shape[1] > _GATHERED:
+        if self._stays_sparse or seeds * batch * self.A.shape[1] > _GATHERED:
             points = np.broadcast_to(x, (n, seeds, self.d)).reshape(-1, self.d)
             batches = ((self.A[own], self.y[own]) for own in rows.reshape(-1, batch))
-            out = np.array(list(self._loss_grads(points, batches)))
-        else:
-            A = self._dense_rows.take(rows, axis=0)
-            out = A.swapaxes(2, 3) @ (self._slopes(A @ self._matrices(x), self.y.take(rows), np) / batch)
-        return out.reshape(n, seeds, self.d) + self._penalty_grad(x)
+            return np.reshape(list(self._loss_grads(points, batches)), (n, seeds, self.d)) + self._penalty_grad(x)
+
+        out = np.empty((n, seeds, self.d))
+        together = max(1, _IN_CACHE // (seeds * (batch * self.A.shape[1] + 2 * self.d)))
+        for first in range(0, n, together):
+            some = slice(first, first + together)
+            A, points = self._dense_rows.take(rows[some], axis=0), x if len(x) == 1 else x[some]
+            slopes = self._slopes(A @ self._matrices(points), self.y.take(rows[some]), np) / batch
+            np.matmul(A.swapaxes(2, 3), slopes, out=self._matrices(out[some]))
+            out[some] += self._penalty_grad(points)
+        return out
 
     @property
     def _has_large_rows(self) -> bool:

@@ -14,7 +14,7 @@ from verify_rates.problems._classes import right_answers
 from verify_rates.problems._gradient_accumulation import accumulated, with_full_passes
 from verify_rates.problems._known_constants import global_constants
 from verify_rates.problems._minimisers import minimiser_error
-from verify_rates.problems.families import _softmax_newton, softmax
+from verify_rates.problems.families import _dense_scores, _softmax_newton, softmax
 from verify_rates.problems.families._dense_scores import Accuracies
 
 pytestmark = pytest.mark.slow
@@ -79,11 +79,13 @@ def test_accuracies_in_float32_are_those_in_float64(scale):
 def test_runs_on_large_data_measure_what_plain_ones_do(monkeypatch):
     def run():
         asked = {"steps": 20, "seeds": 2, "engine": "numpy", "measures": ["held_out_accuracy", "function_gap"]}
-        return vr.simulate("sgd", draw(1), {"lr": 0.1}, **asked).values
+        return vr.simulate("local_sgd", draw(1), {"lr": 0.1, "H": 4}, **asked).values
 
     monkeypatch.setenv("VERIFY_RATES_KEEP_THEOREMS", "0")
     plain = run()
     monkeypatch.setattr(softmax, "LARGE", 0)
+    monkeypatch.setattr(softmax, "_IN_CACHE", 0)
+    monkeypatch.setattr(_dense_scores, "SMALL_PRODUCT", 7000)  # so that there are several blocks
     large = run()
     np.testing.assert_array_equal(large["held_out_accuracy"], plain["held_out_accuracy"])
     np.testing.assert_allclose(large["function_gap"], plain["function_gap"], rtol=1e-9)

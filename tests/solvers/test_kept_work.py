@@ -103,7 +103,8 @@ def test_a_topic_does_not_outgrow_its_limit(tmp_path, monkeypatch):
 
 
 @pytest.mark.slow
-def test_kept_runs_have_the_bits_of_new_ones(monkeypatch):
+@pytest.mark.parametrize("fits_a_file", [True, False])
+def test_kept_runs_have_the_bits_of_new_ones(fits_a_file, monkeypatch, tmp_path):
     def values(**changes):
         options = {"steps": 100, "seeds": 2, "compressor": "randk:1"} | changes
         history = vr.simulate("ef_sgd", "quadratic(n=4, d=3, sigma2=1)", {"gamma": 0.1}, **options)
@@ -111,10 +112,13 @@ def test_kept_runs_have_the_bits_of_new_ones(monkeypatch):
 
     changes = [{}, {"seed": 1}, {"seeds": [1, 2]}, {"every": 2}, {"measures": "distance"}, {"dtype": "float32"}]
     new = [values(**change) for change in changes]
+    if not fits_a_file:
+        monkeypatch.setattr("verify_rates.solvers._engine.run_cache.MOST_NUMBERS", 0)
     with keeping_runs():
         assert [values(**change) for change in changes] == new
         monkeypatch.setattr("verify_rates.solvers._engine.run.run_on", lambda *_: pytest.fail("it ran again"))
         assert [values(**change) for change in changes] == new
+    assert (tmp_path / "runs").exists() == fits_a_file
 
 
 @pytest.fixture
