@@ -85,7 +85,7 @@ def test_all_outputs_time_the_same_accuracy(experiment, history):
     steps = history.time_to()["simulated_steps"]
     curve = dict(zip(history.steps.tolist(), history.values[ACCURACY][0].tolist(), strict=True))
     assert curve[steps - 2] < 0.15 <= curve[steps]
-    answer = vr.guarantee(experiment, prove=False)
+    answer = vr.guarantee(experiment.replace(seeds=1), prove=False)
     assert answer.time_to()["simulated_steps"] == steps
     assert f"To a held-out accuracy of 15 %: {steps} steps simulated." in str(answer)
     assert f"the held-out accuracy is {100 * curve[48]:.1f} %" in str(answer)
