@@ -31,7 +31,12 @@ def test_a_bound_that_is_too_small_is_contradicted():
 
 @pytest.mark.parametrize(
     ("constants", "cause"),
-    [({}, "needs G2"), ({"G2": 10, "x_star": None}, "no x_star"), ({"G2": 10, "mu_min": -1e9}, "convex workers")],
+    [
+        ({}, "needs G2"),
+        ({"G2": 10, "x_star": None}, "no x_star"),
+        ({"G2": 10, "f_star": None}, "no f_star"),
+        ({"G2": 10, "mu_min": -1e9}, "convex workers"),
+    ],
 )
 def test_a_missing_constant_is_named(constants, cause):
     answer = vr.guarantee(vr.Experiment("gd", corner(**constants), {"lr": 0.01}, steps=5, engine="numpy"))
