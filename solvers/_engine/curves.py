@@ -16,12 +16,11 @@ from collections.abc import Iterator, Mapping, Sequence
 import numpy as np
 
 from verify_rates.solvers._engine.arrays import Run
-from verify_rates.solvers._engine.history import accurate_from
+from verify_rates.solvers._engine.arrival import STAYS, accurate_from
 from verify_rates.solvers._engine.plan import Plan, Trial
 from verify_rates.solvers._engine.sampled.last_states import of_each_seed
 from verify_rates.solvers._losses import as_error
 
-STAYS = 1.5  # a run stops at this multiple of the step from which it is accurate
 FEWEST_STEPS = 32  # of a run that stops
 HOPELESS = 1e30  # a run stops if its measure is so many times above its start and the accuracy
 SETTLED = 1.25  # a run goes on while the workers' squared differences grow by more than this in a quarter

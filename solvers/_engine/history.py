@@ -21,6 +21,7 @@ from verify_rates.errors import found
 from verify_rates.solvers._caching.behaviour import Behaviour, behaviours_of
 from verify_rates.solvers._caching.copies import Recipe, packed
 from verify_rates.solvers._caching.packed_result import Packed
+from verify_rates.solvers._engine.arrival import accurate_from
 from verify_rates.solvers._losses import as_error, read_accuracy, rises
 from verify_rates.solvers._method_snapshot import Kept
 from verify_rates.solvers.compressors._two_way import TwoWay
@@ -35,12 +36,6 @@ if TYPE_CHECKING:
 
 MAX_SETUP_BYTES = 10**6  # in a pickle of runs without an experiment; a user's data may be far larger than the runs
 FAR = 10  # a measure must exceed its start by this factor before the run is called diverged
-
-
-def accurate_from(curve: np.ndarray, accuracy: float) -> int:
-    """The index from which a curve stays at most at the accuracy; its length if it ends above."""
-    (above,) = np.nonzero(~(curve <= accuracy))
-    return int(above[-1]) + 1 if above.size else 0
 
 
 @dataclass(frozen=True, eq=False)

@@ -137,7 +137,7 @@ def test_a_new_setting_needs_only_its_declaration():
     lattice = replace(entrant.search_space(entrant.plan.links[0]), settings=(momentum,))
     measured = Tuner(entrant)
     measured.tune(lattice)
-    assert dict(measured.best_on(lattice)[0]) == {"beta": 0.7}
+    assert dict(measured.leader_on(lattice)[0]) == {"beta": 0.7}
 
 
 WITH_MOMENTUM = ("sgd_momentum", "nesterov", "adam", "slowmo", "co2", "diloco", "muon", "dgc_unmasked")

@@ -49,7 +49,7 @@ def test_many_seeds_measure_the_time_and_its_trace_unless_the_user_has_fixed_the
 @pytest.mark.slow
 def test_a_time_that_many_seeds_do_not_reach_is_withdrawn(monkeypatch):
     def without_progress(runner, task, run, record=Runner.new_record):
-        steps, values, drifts = record(runner, task, run._replace(seeds=min(run.seeds, 8)))
+        steps, values, drifts, _ = record(runner, task, run._replace(seeds=min(run.seeds, 8)))
         return Record(steps, values if run.seeds <= 16 else np.full_like(values, values[0, 0]), drifts)
 
     monkeypatch.setattr(Runner, "new_record", without_progress)

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._experiment.lasting_arrival import _noisy_arrival
+from verify_rates.solvers._engine.arrival import lasting_record
 from verify_rates.solvers.measures import distance
 
 pytestmark = pytest.mark.slow
@@ -57,7 +57,7 @@ def test_sparse_records_hide_no_arrival_long_before_their_own():
 
 
 def arrival(means):
-    record = _noisy_arrival(np.arange(len(means)), np.array(means, float), 1.0)
+    record = lasting_record(np.arange(len(means)), np.array(means, float), 1.0)
     return record if record < len(means) else math.inf
 
 

@@ -8,7 +8,9 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._experiment.runs import first_step, setup_of
+from verify_rates._plots.comparison import compared, data_methods
 from verify_rates._tuning.one_experiment import tune_experiment
+from verify_rates._tuning.prediction import Predictor
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs import curves, schedule_tuner
 from verify_rates._tuning.runs.coordinates import Coordinate
@@ -234,3 +236,53 @@ def test_values_that_stay_are_found_although_all_fast_ones_leave_the_target():
     assert tuned.steps < math.inf
     errors = vr.simulate(e.replace(**tuned.hyper, steps=3000, seeds=32, seed=7)).values["function_gap"].mean(axis=0)
     assert errors[100:].mean() < 1.1 * 0.03 * errors[0]
+
+
+# --- plateaus, drifts, and the one way out of the tuner ---
+
+
+@pytest.mark.slow
+def test_a_small_gradient_above_the_first_loss_is_no_arrival():
+    problem = "nonconvex_logistic(data=breast_cancer, lam=0.01, samples=60, shards=label)"
+    e = vr.Experiment("heavy_ball(beta=0.5)", problem, workers=2, measure="grad_norm", target=0.03, engine="numpy")
+    far = e.replace(lr=5000, steps=20)
+    losses = vr.simulate(far.replace(measure="loss")).values["loss"][0]
+    assert losses[vr.simulate(far).time_to()["simulated_steps"]] > 10 * losses[0]
+    assert "raise the loss" in tune(e.replace(lr=5000)).shortfall
+
+    tuned = tune(e)
+    losses = vr.simulate(e.replace(**tuned.hyper, steps=tuned.steps, measure="loss")).values["loss"][0]
+    assert losses[-1] < losses[0]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("growth", "drifts"), [(1, False), (2.8, True)])
+def test_an_error_that_rises_at_the_end_gets_a_warning(monkeypatch, growth, drifts):
+    def record(runner, task, run):
+        steps = np.arange(0, run.steps + 1, run.every)
+        level = np.where(steps < 20, 50, 0.3 * growth ** np.minimum(steps // 300, 1)) * runner.eps(task)
+        return Record(steps, np.tile(level, (run.seeds, 1)), drifts=False)
+
+    monkeypatch.setattr(Runner, "record", record)
+    tuned = tune(vr.Experiment("sgd(lr=0.1)", "quadratic(sigma2=1)", measure="distance", target=0.02, seed=int(drifts)))
+    assert tuned.steps < 30 and any("drift" in doubt for doubt in tuned.doubts) == drifts
+
+
+@pytest.mark.slow
+def test_a_figure_measures_a_noisy_time_with_many_seeds(monkeypatch):
+    seeds, record = [], Runner.new_record
+    monkeypatch.setattr(Runner, "new_record", lambda *given: seeds.append(given[2].seeds) or record(*given))
+    task = {"problem": "quadratic(sigma2=2, d=3, mu=0.47)", "n": 2, "target": 0.05, "rounds": 40, "accumulate": 1}
+    data_methods(compared=[compared("sgd(lr=0.1)")], engine="numpy", **task)
+    assert max(seeds) > 8
+
+
+@pytest.mark.slow
+def test_a_floor_that_the_prediction_misses_gets_no_runs_of_the_predicted_length(monkeypatch):
+    lengths, record = [], Runner.new_record
+    monkeypatch.setattr(Runner, "new_record", lambda *given: lengths.append(given[2].steps) or record(*given))
+    monkeypatch.setattr(Predictor, "_solve_model", lambda *_, **__: (0.5, 1200))
+    problem = "logistic(lam=0.3, samples=40, shards=label)"
+    e = vr.Experiment("cgd", problem, compressor="topk:2", workers=4, target=1e-6, measure="function_gap")
+    assert "the error stays at" in tune(e.replace(engine="numpy"), max_steps=20_000).shortfall
+    assert max(lengths) < 1500

@@ -16,13 +16,10 @@ import numpy as np
 
 from verify_rates._experiment.runs import is_random
 from verify_rates._runs import repeated
-from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.solvers._engine.history import History, Setup, accurate_from
+from verify_rates.solvers._engine.arrival import STAYS, accurate_from, averages_of_stays, lasting_record
+from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._losses import as_error
-
-with later():
-    from verify_rates.theory._quadratic.prediction import curve
 
 # The round of an arrival is found exactly up to so many rounds, and a later one to the share COARSE.
 EXACT_ROUNDS, COARSE = 2000, 0.05
@@ -31,8 +28,6 @@ NEAR = 2  # times the target; noise may carry such a mean below it
 SMOOTH_RECORDS = 5  # fewer may fall one after the other by chance
 NOISY_SPACING = 1 / 32  # the most between the records around such an arrival, as a share of its steps
 SAME_RUNS = 1e-3  # relative; another engine may round a repeated run differently
-SETTLED_ABOVE = 1.25  # times the target; a mean that later averages more has left it, and not by chance
-BRIEF = 1.1  # a stay of less than this multiple of its first step may be one chance dip
 
 
 def lasting_arrival(history: History, setup: Setup, name: str, measure: object, error: float, period: int) -> float:
@@ -61,7 +56,7 @@ def lasting_arrival(history: History, setup: Setup, name: str, measure: object, 
     may_hide_dip = False
     while True:
         steps, values = map(np.array, zip(*sorted(means.items()), strict=True))
-        record = _noisy_arrival(steps, values, error) if is_noisy else accurate_from(values, error)
+        record = lasting_record(steps, values, error) if is_noisy else accurate_from(values, error)
         if record in (0, len(steps)):
             return math.inf if record else 0
         reached = int(steps[record])
@@ -83,9 +78,9 @@ def _means_by_step(history: History, name: str, period: int) -> dict[int, float]
 
 def _may_hide_dip(steps: np.ndarray, means: np.ndarray, record: int, error: float) -> bool:
     """Return whether the mean may have arrived much earlier, unless its records show a smooth and steep fall."""
-    before = means[: record + 1][steps[: record + 1] >= steps[record] / curve.STAYS]
+    before = means[: record + 1][steps[: record + 1] >= steps[record] / STAYS]
     is_smooth = len(before) >= SMOOTH_RECORDS and (np.diff(before) < 0).all()
-    return not is_smooth or bool(_averages_of_stays(steps, means)[record] > FLAT * error)
+    return not is_smooth or bool(averages_of_stays(steps, means)[record] > FLAT * error)
 
 
 def _records_around(near: int, reached: int, last: int, period: int) -> range:
@@ -94,8 +89,8 @@ def _records_around(near: int, reached: int, last: int, period: int) -> range:
     From the step ``near`` on, the mean is so close to the target that it may arrive between any two records.
     """
     spacing = period * 2 ** max(0, math.floor(math.log2(NOISY_SPACING * reached / period)))
-    first = spacing * math.floor(min(near, reached / curve.STAYS) / spacing)
-    return range(first, min(math.ceil(curve.STAYS * reached) + spacing, last + 1), spacing)
+    first = spacing * math.floor(min(near, reached / STAYS) / spacing)
+    return range(first, min(math.ceil(STAYS * reached) + spacing, last + 1), spacing)
 
 
 def _has_gaps(steps: np.ndarray, wanted: range) -> bool:
@@ -111,33 +106,3 @@ def _records_before(reached: int, above: int, period: int) -> range:
     spacing = period * math.ceil(reached / period / EXACT_ROUNDS)
     is_known = reached > EXACT_ROUNDS * period and reached - above <= COARSE * reached
     return range(0) if is_known else range(above, reached + 1, spacing)
-
-
-def _noisy_arrival(steps: np.ndarray, means: np.ndarray, error: float) -> int:
-    """Return the record at which a noisy mean has arrived; the number of records if it has not.
-
-    >>> steps, means = np.arange(12), np.array([9, 0.9, 4, 3, 0.9, 0.5, 1.2, 0.5, 1.2, 0.5, 0.5, 1.2])
-    >>> _noisy_arrival(steps, means, 1), _noisy_arrival(steps, np.append(means[:-1], 9), 1)
-    (4, 12)
-    """
-    averages = _averages_of_stays(steps, means)
-    is_whole = curve.STAYS * steps <= steps[-1]  # the runs show the whole stay that begins here
-    (left,) = np.nonzero(is_whole & ~(averages <= SETTLED_ABOVE * error))
-    is_candidate = (means <= error) & (averages <= error) & (np.arange(len(steps)) > left.max(initial=-1))
-
-    # If the runs end too soon to show the stay, a mean that has long hovered around the target must be clearly below.
-    first_touch = steps[np.argmax(means <= error)]
-    is_falling = steps <= BRIEF * first_touch
-    is_clearly_below = (BRIEF * steps <= steps[-1]) & (SETTLED_ABOVE * averages <= error)
-    (records,) = np.nonzero(is_candidate & (is_whole | is_falling | is_clearly_below))
-    return int(records.min(initial=len(steps)))
-
-
-@np.errstate(all="ignore")
-def _averages_of_stays(steps: np.ndarray, means: np.ndarray) -> np.ndarray:
-    """Return the average from each record over half as many further steps, or to the end, by the trapezoidal rule."""
-    ends = np.minimum(np.searchsorted(steps, curve.STAYS * steps), len(steps) - 1)
-    # Summed from the end, the late and small errors are not lost in the rounding of the early ones.
-    areas = np.diff(steps) * (means[:-1] + means[1:]) / 2
-    from_here = np.append(np.cumsum(areas[::-1])[::-1], 0)
-    return np.where(steps[ends] > steps, (from_here - from_here[ends]) / (steps[ends] - steps), means)

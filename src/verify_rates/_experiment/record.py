@@ -115,9 +115,9 @@ class Experiment(views._Experiment, Packed):
     measure : the error, by default that of ``simulate``.  Of several, the first is timed.
     target : the fraction of the first error to which runs and bounds are timed, as 0.01 or "1%".  For the measure
         "held_out_accuracy", it is the accuracy that the runs must reach, and there is no default.
-    arrival : "lasting" counts the rounds until the runs' mean is at the target in all later records; set ``every=1``
-        if noise may lift it between two of them.  With "first", as in ``compare``, the mean need only stay at the
-        target on average for 50 % more steps.
+    arrival : with "first", as in ``compare``, runs arrive when their mean is at the target, and stays there on average
+        for 50 % more steps.  With "lasting", it must not leave the target later either.  Noisy runs then need only stay
+        near it on average, and others must be at it in all later records.
 
     Returns
     -------

@@ -23,10 +23,11 @@ from verify_rates._tuning.caches import make_entrant
 from verify_rates._tuning.question import entries
 from verify_rates._tuning.question.error_measures import MEASURES
 from verify_rates._tuning.question.plan import Plan, read_batch_counts
-from verify_rates._tuning.question.task import Task, is_strongly_convex
+from verify_rates._tuning.question.task import VISIBLE_RISE, Task, is_strongly_convex
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.remarks import describe_runs, find_caveats
-from verify_rates._tuning.runs.runner import FRESH_SEED_OFFSET, OVERSHOOT, Run
+from verify_rates._tuning.runs.runner import FRESH_SEED_OFFSET, Run
+from verify_rates._tuning.runs.seed_counts import MOST_SEEDS
 from verify_rates._tuning.runs.tuner import Tuner
 from verify_rates._tuning.runs.value_tuner import ValueTuner
 from verify_rates.errors import UsageError, found, whole
@@ -103,7 +104,7 @@ def data_methods(
     compared: Sequence[Entry] = COMPARED,
     rounds: int = 600,
     records: int = 5000,
-    seeds: int = 8,
+    seeds: int | None = None,
     data: str = "breast_cancer",
     grid: Sequence[float] = (),
     problem: str | None = None,
@@ -127,7 +128,8 @@ def data_methods(
     Each method is tuned as in ``compare``, for the fewest seconds until its mean gap is ``target`` times the first one.
     If no run gets there within ``rounds``, the one that comes nearest wins.  The search for a step size begins in the
     middle of ``grid``, in units of 1/L, if that is given.  ``overshoot=False`` rejects step sizes whose gap rises above
-    its start.  ``measure`` may put "distance" or "grad_norm" in the place of the gap.
+    its start.  ``measure`` may put "distance" or "grad_norm" in the place of the gap.  The curves have 8 ``seeds``;
+    unless their number is given, more of them measure a noisy time.
 
     Bits are those that a worker sends, indices included; with ``bits="down"`` or ``"both"``, those that it receives,
     or their sum.  Seconds are those of the time line.  With
@@ -170,7 +172,8 @@ def data_methods(
             "size": format_model_size(oracle.d, FLOAT_BYTES) if size is None else size,
         },
         runs={"engine": engine},
-        seeds=whole(seeds, "seeds"),
+        seeds=Plan.seeds if seeds is None else whole(seeds, "seeds"),
+        most_seeds=MOST_SEEDS if seeds is None else 0,
         batches=read_batch_counts(1 if accumulate is None and not network["compute"] else accumulate),
         most_rounds=whole(rounds, "rounds"),
         overshoot=overshoot,
@@ -187,7 +190,7 @@ def data_methods(
         "L": _unit(oracle),
         "d": oracle.d,
         "total_rounds": rounds,
-        "seeds": seeds,
+        "seeds": plan.seeds,
         "grid": list(grid),
         "target": target,
         "target_gap": target * float(winners[0].gaps[0, 0]),
@@ -323,8 +326,7 @@ def _unit(problem: Oracle) -> float:
 
 def _tuned(entry: Entry, subject: Entrant, grid: Sequence[float], rounds: int) -> _Tuned:
     first = partial(_first_step, entry, subject, grid) if len(grid) or "gamma" in entry else None
-    tuner = Tuner(subject, first=first, is_final="gamma" in entry)
-    measured = tuner if "gamma" in entry else ValueTuner(subject, tuner, first)
+    measured = ValueTuner(subject, Tuner(subject, first=first, is_final="gamma" in entry))
     lattice = subject.search_space(subject.plan.links[0])
     if "gamma" in entry:  # it was chosen for the values that stand beside it
         usual = {BATCHES: subject.plan.batches[0], **subject.entry.method.hyper._field_defaults, **subject.entry.fixed}
@@ -384,7 +386,7 @@ class _Tuned:
 
     @cached_property
     def gaps(self) -> np.ndarray:
-        """(seeds, rounds + 1) of the seeds that have measured it, at the start and after every round."""
+        """(seeds, rounds + 1) of the first seeds that have measured it, at the start and after every round."""
         subject, runner = self.subject, self.subject.runner
         settings = Choice(subject.complete(self.choice))
         ends = np.round(np.nan_to_num(self.round_ends)).astype(int)
@@ -509,7 +511,7 @@ def _choice(tuned: _Tuned, bits: str) -> Iterator[str]:
         f"{tuned.label}: {_step_size(tuned)}{in_brackets}. It {outcome}. "
         f"A round sends {with_prefix(costs.bits, 'bit')} and takes {costs.seconds:.4g} s."
     )
-    if (peak := _peak(tuned.gaps.mean(axis=0))) > OVERSHOOT:
+    if (peak := _peak(tuned.gaps.mean(axis=0))) > 1 + VISIBLE_RISE:
         advice = "" if "gamma" in tuned.entry else " overshoot=False rejects such learning rates."
         yield f"  warning: the {MEASURES[subject.task.error].description} rises to {peak:.3g} times its start.{advice}"
     yield from (f"  {caveat.text}." for caveat in find_caveats(subject, [tuned.choice]))

@@ -54,13 +54,12 @@ class NetworkSearch:
 
     def best_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
         """Return the fastest choice with its reported time."""
-        choice, tuned = self._value_tuners[space.link].best_on(space)
-        return choice, self.tuners[space.link].measure_closely(choice, tuned)
+        return self._value_tuners[space.link].best_on(space)
 
     def usual_choice_on(self, space: SearchSpace) -> Choice:
         """Return the best choice at the method's usual values, which a bound is about."""
         if self._needs_grid(space):
-            return self.tuners[space.link].best_on(space)[0]
+            return self.tuners[space.link].leader_on(space)[0]
         return next(iter(self.favourites[space.link]), space.mildest)
 
     def _needs_grid(self, space: SearchSpace) -> bool:
@@ -113,7 +112,7 @@ class NetworkSearch:
         run, tuner = self.entrant.task.target_run, self.tuners[space.link]
         if run is None or self.entrant.plan.schedule != LINEAR:
             return
-        choice, tuned = self._value_tuners[space.link].best_on(space)
+        choice, tuned = self._value_tuners[space.link].leader_on(space)
         slowdown = space.seconds(choice, tuned.convergence.steps) / space.seconds(space.mildest, run.steps)
         if slowdown > LUCKY and tuner.ends_at_target(space.mildest, run.gamma, run.steps):
             tuner.measure_again(space.mildest, run.gamma, run.steps, length=run.steps)

@@ -31,20 +31,13 @@ from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.budget import tune_within_budget
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.probes import has_momentum
-from verify_rates._tuning.runs.remarks import explain_shortfall, warn_of_brief_runs
+from verify_rates._tuning.runs.remarks import explain_shortfall, find_doubts
 from verify_rates._tuning.runs.runner import SEARCH_SEEDS
 from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.seed_counts import DEAR_MEASURING_SECONDS, MOST_SEEDS
-from verify_rates._tuning.runs.step_size_search import (
-    HORIZON_GROWTH,
-    PATIENCE,
-    Ending,
-    Tuned,
-    guess_start,
-    is_at_floor,
-    measure_step_size,
-)
+from verify_rates._tuning.runs.step_size_search import PATIENCE, Ending, Tuned, measure_step_size
 from verify_rates._tuning.runs.tuner import Tuner
+from verify_rates._tuning.runs.value_tuner import ValueTuner
 from verify_rates._tuning.tuned_runs import Budget, TunedRuns, TuningQuestion
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.setup_cache import store_of_setup
@@ -114,8 +107,10 @@ def _tune(question: TuningQuestion) -> TunedRuns:
         raise UsageError("the start already meets the target.")
     (link,) = entrant.plan.links
     if "gamma" in question.asked.hyper:
-        choice, tuner = entrant.mildest, Tuner(entrant, is_final=True)
-        tuned = tuner.measure_closely(choice, _measure_given_rate(entrant, question))
+        tuner = Tuner(entrant, first=lambda _: cast(float, question.setup.hyper["gamma"]), is_final=True)
+        timing, space = ValueTuner(entrant, tuner), entrant.search_space(link)
+        timing.tune(space)
+        choice, tuned = timing.best_on(space)
     else:
         search = NetworkSearch(entrant, on_stage=lambda _: None, predicts=not is_model_costly(entrant.task.problem))
         search.tune(shows_prediction=False)
@@ -138,25 +133,9 @@ def _as_data(entrant: Entrant, tuner: Tuner, choice: Choice, tuned: Tuned) -> Tu
         tuned.convergence.interval,
         hyper={"gamma": run.gamma, **entrant.open_values_at(choice)},
         run={**tuner.describe_run(choice, tuned), "seeds": run.seeds, "seed": run.seed},
-        doubts=list(warn_of_brief_runs(entrant, [(choice, tuned)])),
+        doubts=list(find_doubts(entrant, [(choice, tuned)])),
         has_momentum=has_momentum(entrant, choice),
     )
-
-
-def _measure_given_rate(entrant: Entrant, question: TuningQuestion) -> Tuned:
-    """Time the user's own learning rate by the same rule as the tuned ones."""
-    runner, task, settings = entrant.runner, entrant.task, entrant.complete(entrant.mildest)
-    gamma = cast(float, question.setup.hyper["gamma"])
-    expected = guess_start(runner, task, settings).steps
-    while True:
-        tuned = measure_step_size(runner, task, settings, runner.eps(task), gamma, expected)
-        if tuned.convergence.diverged:
-            return tuned._replace(ending=Ending.DIVERGES)
-        if is_at_floor(runner, task, tuned.convergence):
-            return tuned._replace(ending=Ending.FLOOR)
-        if tuned.ending is Ending.REACHED or expected * HORIZON_GROWTH > question.max_steps:
-            return tuned
-        expected *= HORIZON_GROWTH
 
 
 def _make_task(asked: Experiment, measure: str) -> Task:

@@ -9,8 +9,8 @@ from scipy import sparse
 
 import verify_rates as vr
 from verify_rates.problems._default_tasks import TARGETS, default_tasks
+from verify_rates.solvers._engine.arrival import arrival
 from verify_rates.theory._quadratic.prediction import Forecast, matrix_free, quadratic_model
-from verify_rates.theory._quadratic.prediction.curve import arrival
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS, dense_model
 from verify_rates.theory._quadratic.prediction.lanczos import lanczos
 from verify_rates.theory._quadratic.prediction.vicinity import Vicinity

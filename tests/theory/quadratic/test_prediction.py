@@ -9,13 +9,13 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates.solvers._engine.arrival import arrival
 from verify_rates.solvers._sampling import samples_means
 from verify_rates.solvers.measures import distance
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 from verify_rates.theory._quadratic.prediction import Forecast, QuadraticModel, quadratic_model
 from verify_rates.theory._quadratic.prediction.bias import scatter_of_points
-from verify_rates.theory._quadratic.prediction.curve import arrival
 from verify_rates.theory._quadratic.prediction.expansion import MOST_DIMENSIONS
 from verify_rates.theory._quadratic.prediction.vicinity import Vicinity
 from verify_rates.theory._quadratic.two_group_moments import HalvesMoments, estimate

@@ -20,16 +20,15 @@ from collections.abc import Iterator
 import numpy as np
 
 from verify_rates._support.lazy_imports import later
+from verify_rates.solvers._engine.arrival import STAYS, arrival
 from verify_rates.theory._quadratic.prediction.maps import Map
 
 with later():
     from scipy.linalg import solve_triangular
 
 RECORDS = 8  # times between a number of rounds and its double
-STAYS = 1.5  # an accuracy is reached at time t if the error's mean from t to STAYS t is below it too
 DIVERGED = 1e12  # multiple of the first error
 SETTLED = 1e-4  # an error that moves by this share while the time doubles is at its floor
-_TINY = 1e-300
 
 Responses = Iterator[tuple[np.ndarray, np.ndarray]]
 
@@ -79,20 +78,6 @@ def _in_order_of_time(loop: np.ndarray, free: np.ndarray) -> np.ndarray:
     system = own @ (np.eye(free.size).reshape(loop.shape) - loop).reshape(count, channels, -1)
     right = (own @ free[..., None]).ravel()
     return solve_triangular(system.reshape(free.size, -1), right, lower=True, unit_diagonal=True, check_finite=False)
-
-
-def arrival(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
-    """The first time t with an accurate error whose mean up to 1.5 t is accurate too; inf if these times show none.
-
-    >>> round(arrival(np.arange(8.0), np.array([8, 0.5, 9, 4, 0.25, 0.2, 0.1, 0.1]), 1.0), 2)
-    3.5
-    """
-    ends = np.searchsorted(times, STAYS * times)
-    for place in np.flatnonzero((errors <= eps) & (times > 0) & (ends < len(times))):
-        if errors[place : ends[place] + 1].mean() <= eps:
-            around = slice(place - 1, place + 1)
-            return float(np.interp(-math.log(eps), -np.log(np.maximum(errors[around], _TINY)), times[around]))
-    return math.inf
 
 
 def joined(parts: list[Responses]) -> Responses:

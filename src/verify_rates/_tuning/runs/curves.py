@@ -11,7 +11,8 @@ from typing import NamedTuple
 import numpy as np
 from scipy import special
 
-from verify_rates.theory._quadratic.prediction.curve import DIVERGED, STAYS, arrival
+from verify_rates.solvers._engine.arrival import STAYS, arrival
+from verify_rates.theory._quadratic.prediction.curve import DIVERGED
 
 BOOTSTRAP_SAMPLES = 200  # of the seeds, for an interval
 # The upper side of an interval over its longer side, on a logarithmic scale.  With it, the intervals of 3 to 256 seeds

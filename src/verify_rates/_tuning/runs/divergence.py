@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import numpy as np
 
-from verify_rates.theory._quadratic.prediction.curve import STAYS, arrival
+from verify_rates.solvers._engine.arrival import STAYS, arrival
 
 FAR_ABOVE = 10  # times a reference error; noise does not keep an error so far above its mean
 VISIBLE_FACTOR = 2  # the least factor that counts as a rise or a fall
@@ -97,6 +97,18 @@ def has_stopped_falling(errors: np.ndarray, expected_fall: float) -> bool:
     return bool(is_flat and VISIBLE_FACTOR**2 * jitter < min(expected_fall, 1))
 
 
+@np.errstate(all="ignore")
+def extrapolate_arrival(steps: np.ndarray, errors: np.ndarray, eps: float) -> float:
+    """Return when the error would reach eps if it went on falling at the rate of its second half.
+
+    >>> round(extrapolate_arrival(np.arange(5), 0.1 ** np.arange(5), 1e-9))
+    9
+    """
+    middle = len(steps) // 2
+    rate = np.log(errors[middle] / errors[-1]) / (steps[-1] - steps[middle])
+    return float(steps[-1] + (np.log(errors[-1] / eps) / max(rate, 0) if errors[-1] > eps else 0))
+
+
 def is_rising(errors: np.ndarray) -> bool:
     """Return whether the last third lies visibly above an earlier one.
 
@@ -105,6 +117,16 @@ def is_rising(errors: np.ndarray) -> bool:
     """
     *earlier, late = _medians_of_thirds(errors)
     return late > VISIBLE_FACTOR * min(earlier)
+
+
+def is_drifting(errors: np.ndarray, eps: float) -> bool:
+    """Return whether an error that has long been at the target is rising, and has come near it or passed it.
+
+    >>> [is_drifting(level * 1.03 ** np.arange(60), eps=1) for level in (0.001, 0.5, 2)]
+    [False, True, False]
+    """
+    *earlier, late = _medians_of_thirds(errors)
+    return min(earlier) <= eps < VISIBLE_FACTOR * late and is_rising(errors)
 
 
 def _medians_of_thirds(errors: np.ndarray) -> list[float]:

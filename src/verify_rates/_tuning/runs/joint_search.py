@@ -40,8 +40,8 @@ from verify_rates._tuning.runs.step_size_search import (
     search_step_size,
     survey_step_sizes,
 )
+from verify_rates.solvers._engine.arrival import STAYS
 from verify_rates.solvers._engine.batched_measures import LARGE_DATA
-from verify_rates.theory._quadratic.prediction.curve import STAYS
 
 with later():
     from scipy.optimize import minimize
@@ -291,7 +291,7 @@ class JointSearch:
 
     @property
     def _fewest_steps(self) -> float:
-        return min((run.crossing for run in self._arrivals.values()), default=math.inf)
+        return min((max(run.crossing, run.period) for run in self._arrivals.values()), default=math.inf)
 
     @property
     def _is_cheap(self) -> bool:
@@ -317,10 +317,11 @@ class JointSearch:
             return math.inf
         if math.isinf(run.steps):
             return self._score_of_miss(run.relative_error)
-        leads = run.crossing < self._fewest_steps
+        steps = max(run.crossing, run.period)  # within the first round, no run is faster than another
+        leads = steps < self._fewest_steps
         self._arrivals[point] = run
         # Where unstable runs arrive first, they would draw the whole descent towards them.
-        return math.inf if leads and self._rejected and self._diverges_later(point) else run.crossing
+        return math.inf if leads and self._rejected and self._diverges_later(point) else steps
 
     def _try_to_end(self, point: Point) -> float:
         """Score a run by its last error."""

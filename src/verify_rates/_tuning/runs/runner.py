@@ -32,11 +32,12 @@ from verify_rates._support.significant_digits import round_to_digits
 from verify_rates._tuning.question.entries import DELAY
 from verify_rates._tuning.question.error_measures import MEASURES, describe_error
 from verify_rates._tuning.question.plan import CONSTANT
-from verify_rates._tuning.question.task import Task
+from verify_rates._tuning.question.task import VISIBLE_RISE, Task
 from verify_rates._tuning.runs.curves import Curve, interval_of_crossing, round_up_to_rounds, running_mean
 from verify_rates._tuning.runs.divergence import (
     LONG_ENOUGH,
     ends_far_above,
+    is_drifting,
     is_rising,
     leaves_target,
     seeds_leave_doubt,
@@ -51,12 +52,14 @@ from verify_rates._tuning.runs.seed_counts import (
 from verify_rates._work.process_pool import shared_out
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.result_cache import Kept
+from verify_rates.solvers._engine.arrival import STAYS
 from verify_rates.solvers._engine.batched_measures import quick_errors, rough_errors
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._engine.preparation import make_plan
 from verify_rates.solvers._engine.proximal import NOT_SOLVED
 from verify_rates.solvers._engine.run import simulate
+from verify_rates.solvers._engine.sampled.last_states import of_each_seed
 from verify_rates.solvers._losses import as_error
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._user_errors import is_own
@@ -66,7 +69,7 @@ from verify_rates.solvers.compressors.base import FLOAT_BITS, index_bits
 from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.method import Method, _BuiltIn
 from verify_rates.solvers.oracle import Compressor, Oracle
-from verify_rates.theory._quadratic.prediction.curve import DIVERGED, STAYS
+from verify_rates.theory._quadratic.prediction.curve import DIVERGED
 from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers
 
 SEARCH_RECORDS = 60  # errors that a run records during tuning
@@ -93,7 +96,6 @@ FRESH_SEED_OFFSET = 10**6  # is added to the seed for runs that confirm a findin
 PROBE_STEP = 1e-6  # gamma L of a step so short that the gradient does not change over it
 FLOAT32_PROBE_STEP = 1e-4  # the same where float32 would round a shorter step away
 WARM_UP = 0.05  # the fraction of a linear schedule in which the step size rises
-OVERSHOOT = 1.01  # an error above this multiple of the first one has risen visibly
 LINEARITY_TOLERANCE = 0.1  # by which twice the probe's step size may miss twice its move
 
 
@@ -134,19 +136,17 @@ class Run(NamedTuple):
 
 
 class Record(NamedTuple):
-    """The recorded steps, the measure there for each seed, and whether the workers drift apart."""
+    """The recorded steps and each seed's measure there.  The workers may drift apart, or end above the first loss."""
 
     steps: np.ndarray
     values: np.ndarray
     drifts: bool
+    raises_loss: bool = False
 
 
-Recorded = tuple[list[int], list[list[float]], bool]  # a record as plain data
-
-
-def _record_from_data(recorded: Recorded) -> Record:
-    steps, values, drifts = recorded
-    return Record(np.array(steps), np.array(values), drifts)
+def _record_from_data(recorded: Sequence) -> Record:
+    steps, values, *faults = recorded
+    return Record(np.array(steps), np.array(values), *faults)
 
 
 class Convergence(NamedTuple):
@@ -200,6 +200,7 @@ class Runner:
     overshoot : if False, a run that rises above its first error counts as diverged.
     cores : those that the seeds of one run may use.
     uncompiled : why its runs have fallen back to NumPy.
+    drifting : the settings of noisy runs whose error has long stayed at the target, and then risen.
     workers : of an asynchronous method at some settings.  Their time line gives a run its arrivals and its tau.
     search_seeds, search_records : of a run during tuning.  On a loss it has the ``training_seeds``.
     fewest_seeds : that measure dear runs.  ``fit_to_cost`` tells whether a run ``is_dear``.
@@ -218,6 +219,7 @@ class Runner:
     overshoot: bool = True
     cores: int = 1
     uncompiled: list[str] = field(default_factory=list)
+    drifting: list[Settings] = field(default_factory=list)
     workers: Callable[[Settings], AsynchronousWorkers] | None = None
     search_seeds: int = SEARCH_SEEDS
     search_records: int = SEARCH_RECORDS
@@ -363,6 +365,10 @@ class Runner:
         if task.is_training or not (judges_error or "topology" in self.options):
             return False
         is_noisy, period = self.is_random(task, settings), self.steps_per_round(settings)
+        if judges_error and self.watches_loss(task):  # the loss may fall only after the gradient has arrived
+            steps, seeds = math.ceil(needed), self.count_seeds(task, settings, needed, fresh=True)
+            if self.record(task, Run(Choice(settings), gamma, steps, steps, seeds, self.seed)).raises_loss:
+                return True
         for steps in lengths:
             # The bursts of a short run last a few rounds, and sparse records could miss them all.
             every = period if steps == lengths[0] and needed <= SEARCH_RECORDS * period else steps // SEARCH_RECORDS
@@ -373,6 +379,8 @@ class Runner:
             errors = record.values.mean(axis=0)
             if record.drifts or not np.isfinite(errors).all():
                 return True
+            if judges_error and is_noisy and is_drifting(errors, eps):
+                self.drifting.append(settings)
             # Without convexity, the gradient may rise again as a run leaves a plateau, so it is held against its start.
             reference = eps if task.convex else errors[0]
             if judges_error and ends_far_above(errors, reference):
@@ -413,9 +421,9 @@ class Runner:
     def record(self, task: Task, run: Run) -> Record:
         """Return what the run has measured, from the cache if possible."""
 
-        def simulate_as_data() -> Recorded:
-            steps, values, drifts = self.new_record(task, run)
-            return steps.tolist(), values.tolist(), drifts
+        def simulate_as_data() -> Sequence:
+            steps, values, *faults = self.new_record(task, run)
+            return steps.tolist(), values.tolist(), *faults
 
         return _record_from_data(self.cache.get(self._key_of_run(task, run), simulate_as_data))
 
@@ -429,7 +437,7 @@ class Runner:
         # These seeds do not depend on each other, so the first half may come from an earlier run.
         half = run.seeds // 2
         cached = self.cache.find(self._key_of_run(task, run._replace(seeds=half)))
-        records = [_record_from_data(cast(Recorded, cached))] if cached else []
+        records = [_record_from_data(cast(Sequence, cached))] if cached else []
 
         missing = [[trial] for trial in range(half if cached else 0, run.seeds)]
         cores = self.cores if len(missing) > 1 else 1
@@ -437,7 +445,7 @@ class Runner:
         records += [finished[index] for index in range(len(missing))]
 
         values = np.vstack([record.values for record in records])
-        return Record(records[0].steps, values, drifts=any(record.drifts for record in records))
+        return Record(records[0].steps, values, *np.any([record[2:] for record in records], axis=0).tolist())
 
     def _key_of_run(self, task: Task, run: Run) -> list[object]:
         return self.cache_key("run", task, self._settings_key(run.settings), *run[1:])
@@ -458,7 +466,12 @@ class Runner:
             diverged = np.tile([self.first_error(task), np.nan], (len(trials), 1))
             return Record(np.array([0, run.steps]), diverged, drifts=False)
         (values,) = history.values.values()
-        return Record(history.steps, as_error(self.measure, values), bool(history.drifts))
+        raises_loss = self.watches_loss(task) and task.has_higher_loss(of_each_seed(history.final, "x"))
+        return Record(history.steps, as_error(self.measure, values), bool(history.drifts), raises_loss)
+
+    def watches_loss(self, task: Task) -> bool:
+        """Return whether the error is a gradient, which is also small on a plateau far above the first loss."""
+        return self.take == "last" and not task.is_hard and (self.measure == "grad_norm" or bool(size_of(self.measure)))
 
     def natural_step_size(self, task: Task, settings: Settings) -> float:
         """Return the step size at which the method first moves as far as gradient descent does at 1/L.
@@ -645,8 +658,8 @@ class Runner:
         measured = np.nan_to_num(record.values - offset, nan=cap).clip(0, cap)
         errors = running_mean(measured, run.every // self.error_spacing(run.settings)) if self.is_mean else measured
         curve = Curve(record.steps, measured, errors, eps - offset, self.steps_per_round(run.settings))
-        overshoots = not self.overshoot and measured.mean(axis=0).max() > OVERSHOOT * first
-        return curve.as_diverged() if record.drifts or overshoots else curve
+        overshoots = not self.overshoot and measured.mean(axis=0).max() > (1 + VISIBLE_RISE) * first
+        return curve.as_diverged() if record.drifts or record.raises_loss or overshoots else curve
 
 
 def _measure_averaged_iterate(run: Callable[..., History], steps: int, every: int) -> History:

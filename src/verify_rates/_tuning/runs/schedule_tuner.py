@@ -81,7 +81,7 @@ class Schedules:
         if self.task.is_training:  # the first loss may be 0, which would leave no room
             scale = max(scale, 1)
         is_bounded = np.abs(last) < DIVERGED * scale
-        return np.where(is_bounded & (not record.drifts), last, np.inf)
+        return np.where(is_bounded & (not (record.drifts or record.raises_loss)), last, np.inf)
 
     def mean_final_error(self, gamma: float, steps: int, fresh: bool = False) -> float:
         return float(self.final_errors(gamma, steps, fresh).mean())

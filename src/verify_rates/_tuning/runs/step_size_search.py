@@ -24,7 +24,7 @@ from verify_rates._support.line_search import climbed, surveyed
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.divergence import has_stopped_falling
 from verify_rates._tuning.runs.runner import LONG_RUN, MAX_STEPS, Convergence, Runner
-from verify_rates.theory._quadratic.prediction.curve import STAYS
+from verify_rates.solvers._engine.arrival import STAYS
 
 FIRST_HORIZON_IN_LAGS = 100  # a lag is the steps until a gradient has reached every worker
 ACCURACY_HORIZON_IN_LAGS = 10  # the same for an accuracy, which rises long before the error is small
@@ -116,8 +116,6 @@ def search_step_size(
         # Dear runs are surveyed once, unless none of them has learnt much.
         surveys = not (climb.runner.is_dear and min(final_errors, default=1) < STALLED)
         best_gamma, run = climb.best(is_close=start.is_close and not final_errors, surveys=surveys)
-        if math.isinf(run.steps):
-            best_gamma, run = climb.search_below_rise(best_gamma)
         if math.isinf(run.steps) and _has_stalled([*final_errors, run.relative_error]):
             best_gamma, run = climb.search_below_plateau(best_gamma)
         final_errors.append(run.relative_error)
@@ -164,6 +162,18 @@ def measure_step_size(
     runner, horizon = runner.fit_to_cost(task, settings, STAYS * expected), min(PATIENCE * expected, MAX_STEPS)
     convergence = runner.run_to_accuracy(task, settings, gamma, eps, horizon, fresh=True)
     return Tuned(gamma, convergence, horizon, Ending.REACHED if convergence.steps < math.inf else Ending.CUT)
+
+
+def time_step_size(runner: Runner, task: Task, settings: Settings, eps: float, start: Start, max_steps: float) -> Tuned:
+    """Time a given step size by the same rule as a tuned one, in runs that grow until they tell."""
+    expected = min(start.steps, max_steps)
+    while True:
+        tuned = measure_step_size(runner, task, settings, eps, start.gamma, expected)
+        if tuned.convergence.diverged or is_at_floor(runner, task, tuned.convergence):
+            return tuned._replace(ending=Ending.DIVERGES if tuned.convergence.diverged else Ending.FLOOR)
+        if tuned.ending is Ending.REACHED or tuned.horizon >= max_steps:
+            return tuned
+        expected = min(HORIZON_GROWTH * expected, max_steps)
 
 
 def measure_at_or_below(
@@ -245,7 +255,7 @@ def is_at_floor(runner: Runner, task: Task, missed: Convergence) -> bool:
         return False
     if task.is_training or runner.is_mean or runner.is_random(task, run.settings):
         return False
-    steps, (errors,), _ = runner.record(task, run)
+    steps, (errors,), *_ = runner.record(task, run)
     rate = _as_gradient_step(runner, task, run.settings, run.gamma) * mu * run.settings.get(DELTA, 1)
     return has_stopped_falling(errors, expected_fall=rate * steps[-1] / 4)
 
@@ -286,20 +296,6 @@ class _StepSizeClimb:
             if run.relative_error > PLATEAU * known.relative_error and not has_risen:
                 break
         return gamma, known
-
-    def search_below_rise(self, gamma: float) -> tuple[float, Convergence]:
-        """If the error has risen at gamma or at a shorter step size, climb again from below these.
-
-        With bounded gradients, far too long steps do not diverge.  A climb can lose its way among their erratic errors.
-        """
-        best = self._log_factor(gamma)
-        bounded = {other: run for other, run in self.runs.items() if other <= best and not run.diverged}
-        if risen := [other for other, run in bounded.items() if run.relative_error > 1]:
-            shorter = (min(risen) - halvings for halvings in PLATEAU_HALVINGS)
-            start = next((other for other in shorter if self._run(other).relative_error < 1), best)
-            below = self._log_factor(self.best(is_close=False, log_factor=start)[0])
-            best = below if self.is_better(below, best) else best
-        return self.gamma * 2**best, self._run(best)
 
     def _log_factor(self, gamma: float) -> float:
         return round(2 * math.log2(gamma / self.gamma)) / 2  # the climb has moved in halves

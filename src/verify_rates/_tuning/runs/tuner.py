@@ -2,7 +2,7 @@
 
 ``Tuner.tune`` searches the choices of H, delay, compression and batch for the fewest seconds.  It tunes the step
 size of each choice with few seeds.  That favours lucky runs, so fresh seeds, which had no part in the search, then
-measure the winner.  ``best_on`` returns the fastest measured choice, and ``measure_closely`` its reported time.
+measure the winner.  ``leader_on`` returns the fastest measured choice, and ``measure_closely`` its reported time.
 
 The prediction on the problem's quadratic model says where the tuning starts.  Once runs have confirmed it, it also
 rules out choices that lie far behind.  Where the method is plain SGD, as local SGD is at H = 1, ``adopt`` takes over
@@ -19,14 +19,24 @@ from functools import partial
 from verify_rates._pricing.settings import Choice, Settings, batches_of
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs import schedule_tuner, step_size_search
+from verify_rates._tuning.runs.divergence import extrapolate_arrival
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.runner import MAX_STEPS, Convergence, Record, Run, Runner
 from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates._tuning.runs.seed_counts import COSTLY_FACTOR, MEASURING_SECONDS, factor_on_seeds
 from verify_rates._tuning.runs.special_case import SpecialCase
-from verify_rates._tuning.runs.step_size_search import LUCKY, PATIENCE, Ending, Start, Tuned, guess_start
+from verify_rates._tuning.runs.step_size_search import (
+    HORIZON_GROWTH,
+    LUCKY,
+    PATIENCE,
+    Ending,
+    Start,
+    Tuned,
+    guess_start,
+    time_step_size,
+)
+from verify_rates.solvers._engine.arrival import STAYS
 from verify_rates.theory._quadratic.prediction import Prediction
-from verify_rates.theory._quadratic.prediction.curve import STAYS
 
 MAX_DISAGREEMENT = 1.5  # a prediction has failed if the run at its choice differs by a larger factor
 NEAR_BEST = 1.2  # where the model agrees with runs, a choice is tried if it comes this close to the best one
@@ -63,7 +73,7 @@ class Tuner:
         self._entrant = entrant
         self._predicted = predicted
         self._first_gamma = first
-        self._is_final = is_final
+        self.is_final = is_final
         self._special_case = special_case
         self._gamma_tuning = step_size_search if entrant.plan.schedule == CONSTANT else schedule_tuner  # a module
         self._eps = entrant.runner.eps(entrant.task)
@@ -119,7 +129,7 @@ class Tuner:
         runner = replace(runner, seeds=factor * runner.seeds)
         expected = self._expected_steps(known.steps, known.run.steps)
         # If the few seeds were lucky, a learning rate that nobody has given may still shrink.
-        measure = self._gamma_tuning.measure_step_size if self._is_final else self._gamma_tuning.measure_at_or_below
+        measure = self._gamma_tuning.measure_step_size if self.is_final else self._gamma_tuning.measure_at_or_below
         tuned = measure(runner, task, settings, self._eps, confirmed.gamma, expected)
         return tuned._replace(ending=Ending.DIVERGES) if tuned.convergence.diverged else tuned
 
@@ -150,13 +160,26 @@ class Tuner:
     def measure_prediction(self, choice: Choice) -> float:
         """Return the steps of fresh seeds at the predicted step size; NaN if they need far more than predicted."""
         gamma, expected = self._predicted(choice)
-        if expected > MAX_STEPS:
+        if expected > MAX_STEPS or self._is_far_behind_prediction(choice):
             return math.nan
         convergence = self._run_at(choice, gamma, PATIENCE * expected, fresh=True)
         if math.isinf(convergence.steps):
             return math.nan
         self._store_if_faster(choice, Tuned(gamma, convergence, PATIENCE * expected, Ending.REACHED))
         return convergence.steps
+
+    def _is_far_behind_prediction(self, choice: Choice) -> bool:
+        """Return whether a short run falls too slowly to arrive within the patience of a long one.
+
+        The model only approximates a biased compressor, and so can miss its floor.
+        """
+        (gamma, expected), task = self._predicted(choice), self._entrant.task
+        runner, settings = self._runner_and_settings(choice)
+        if runner.messages is None or runner.is_random(task, settings):
+            return False
+        run = self._run_at(choice, gamma, expected / HORIZON_GROWTH, fresh=False).run
+        steps, (errors,), *_ = runner.record(task, run)
+        return extrapolate_arrival(steps, errors, self._eps) > PATIENCE * expected
 
     def contradicts_prediction(self, choice: Choice) -> bool:
         """Return whether the run at the model's choice is far from the prediction.
@@ -255,7 +278,7 @@ class Tuner:
         tuned = self._searched.get(choice) or self._adopted.get(choice)
         if tuned is None:
             return
-        if not self._is_final:
+        if not self.is_final:
             tuned = self._confirm(choice, tuned)
         self._store_if_faster(choice, tuned)
 
@@ -278,7 +301,7 @@ class Tuner:
             return known
         return self._gamma_tuning.measure_at_or_below(runner, task, settings, self._eps, gamma, steps)
 
-    def best_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
+    def leader_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
         """Return the fastest measured choice on this network, or else the one that came nearest to the accuracy."""
         best = self._fastest_confirmed(space)
         if best is not None:
@@ -288,7 +311,7 @@ class Tuner:
         nearest = min(tried, key=lambda choice: tried[choice].convergence.relative_error)
         if tried[nearest].ending is Ending.REACHED and nearest not in self._confirmed_runs:
             self._measure(nearest)
-            return self.best_on(space)
+            return self.leader_on(space)
         return nearest, tried[nearest]
 
     def _run_at(self, choice: Choice, gamma: float, horizon: float, fresh: bool) -> Convergence:
@@ -351,10 +374,10 @@ class Tuner:
             if not deserves_retry:
                 return known.convergence.steps
 
-        if self._is_final and self._first_gamma:
-            gamma = self._first_gamma(choice)
-            convergence = self._run_at(choice, gamma, max_steps, fresh=True)
-            tuned = Tuned(gamma, convergence, max_steps, Ending.REACHED if convergence.steps < math.inf else Ending.CUT)
+        if self.is_final:
+            tuned = time_step_size(
+                entrant.runner, entrant.task, settings, self._eps, self.guess_start(choice), max_steps
+            )
         else:
             tuned = self.search_step_size(choice, self._choose_start(space, choice), max_steps)
         return self._store_search(choice, tuned)
@@ -387,13 +410,17 @@ class Tuner:
 
     def _choose_start(self, space: SearchSpace, choice: Choice) -> Start:
         """Start at the prediction, or else at the nearest choice that has converged, or else at a guess."""
-        entrant = self._entrant
-        if (prediction := self._predicted(choice)).steps <= MAX_STEPS:
+        if (prediction := self._predicted(choice)).steps <= MAX_STEPS and not self._is_far_behind_prediction(choice):
             return Start(*prediction, is_close=True)
         reached = [other for other, steps in self._search_steps.items() if steps < math.inf and other in space]
         if reached:
             nearest = self._searched[min(reached, key=lambda other: space.distance(other, choice))]
             return Start(nearest.gamma, nearest.convergence.steps, is_close=False)
+        return self.guess_start(choice)
+
+    def guess_start(self, choice: Choice) -> Start:
+        """Return where a search begins without a prediction."""
+        entrant = self._entrant
         start = guess_start(entrant.runner, entrant.task, entrant.complete(choice))
         gamma = self._first_gamma(choice) if self._first_gamma else start.gamma
         return Start(gamma, entrant.plan.budget or start.steps, is_close=False)

@@ -11,7 +11,7 @@ If the grid is one choice, as in a sweep, a single joint search is all that runs
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -21,22 +21,20 @@ from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.joint_search import Found, JointSearch
 from verify_rates._tuning.runs.search_space import BETTER, SearchSpace
-from verify_rates._tuning.runs.step_size_search import Ending, Start, Tuned, guess_start
+from verify_rates._tuning.runs.step_size_search import Ending, Start, Tuned
 from verify_rates._tuning.runs.tuner import NEAR_BEST, RETRY_FACTOR, Tuner
 
 MAX_SEARCHES = 3  # of neighbours, on one network
 
 
 class ValueTuner:
-    """All the tuning of one entrant.  Without open values, it is that of its ``tuner``.
+    """All the tuning of one entrant, whose only exit is ``best_on``.  Without open values, ``tuner`` does the work."""
 
-    ``first`` gives the learning rate at which a search begins.
-    """
-
-    def __init__(self, entrant: Entrant, tuner: Tuner, first: Callable[[Choice], float] | None = None) -> None:
+    def __init__(self, entrant: Entrant, tuner: Tuner) -> None:
         self._entrant = entrant
         self._tuner = tuner
-        self._first_gamma = first
+        # A given learning rate was chosen for the values that stand beside it.
+        self._has_open_values = bool(entrant.entry.open_values) and not tuner.is_final
         # The keys are choices on the grid, without the values.
         self._searched: dict[Choice, Found] = {}
         self._search_steps: dict[Choice, float] = {}
@@ -47,13 +45,13 @@ class ValueTuner:
     def needs_grid(self, space: SearchSpace) -> bool:
         """Return whether the search begins with runs at the usual values."""
         has_choices = any(setting.is_tuned for setting in _without_values(space).settings)
-        return has_choices or not self._entrant.entry.open_values or self._entrant.plan.schedule != CONSTANT
+        return has_choices or not self._has_open_values or self._entrant.plan.schedule != CONSTANT
 
     def tune(self, space: SearchSpace, expected: Sequence[Choice] = ()) -> None:
         """Search for the fastest choice and values, and measure them.  ``expected`` has the predicted choices."""
         if self.needs_grid(space):
             self._tuner.tune(space, expected)
-        if not self._entrant.entry.open_values:
+        if not self._has_open_values:
             return
         grid = _without_values(space)
         choice, start = self._choose_start(space)
@@ -67,6 +65,11 @@ class ValueTuner:
             self._measure(grid.descend(partial(self._steps_of, grid), self._search_steps, [leader]))
 
     def best_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
+        """Return the fastest choice with the time that is reported."""
+        choice, tuned = self.leader_on(space)
+        return choice, self._tuner.measure_closely(choice, tuned)
+
+    def leader_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
         """Return the fastest measured choice with its values, or else the one that came nearest to the target."""
 
         def rank(found: Found, factor: float = 1) -> tuple[float, float]:
@@ -81,8 +84,8 @@ class ValueTuner:
         return min((found for found in tuned if rank(found) < rank(usual, BETTER)), key=rank, default=usual)
 
     def _best_at_usual_values(self, space: SearchSpace) -> Found:
-        choice, tuned = self._tuner.best_on(space)
-        return Found(choice | self._entrant.open_values_at(choice), tuned)
+        choice, tuned = self._tuner.leader_on(space)
+        return Found(choice | self._entrant.open_values_at(choice) if self._has_open_values else choice, tuned)
 
     def _choose_start(self, space: SearchSpace) -> tuple[Choice, Start]:
         """Start at the grid's winner, or else at the values that theory suggests."""
@@ -92,9 +95,7 @@ class ValueTuner:
             if tuned.ending is Ending.REACHED:
                 return choice, self._start_after(tuned)
         choice |= entrant.first_values_at(choice)
-        start = guess_start(entrant.runner, entrant.task, entrant.complete(choice))
-        gamma = self._first_gamma(choice) if self._first_gamma else start.gamma
-        return choice, Start(gamma, entrant.plan.budget or start.steps, is_close=False)
+        return choice, self._tuner.guess_start(choice)
 
     def _start_after(self, tuned: Tuned) -> Start:
         room = 2 if self._entrant.plan.schedule == CONSTANT else 1  # a schedule is never cut short
