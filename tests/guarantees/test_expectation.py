@@ -7,7 +7,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._guarantees.assumptions import Unmet, class_of
-from verify_rates._guarantees.expectation import expected_errors
+from verify_rates._guarantees.quadratics.expectation import expected_errors
 
 LAM, GAMMA = 0.1, 0.3
 ROUNDING = 1e-11  # relative error of a mean over a few hundred thousand outcomes

@@ -10,7 +10,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._guarantees import noise_choice
-from verify_rates._guarantees.prediction import _ends_of_rates
+from verify_rates._guarantees.quadratics.prediction import _ends_of_rates
 from verify_rates._guarantees.run_rate import _moves_like_adam, class_of_run
 from verify_rates._guarantees.tuned_bound import tuned_bound
 from verify_rates.proofs_check.checker import seal

@@ -9,8 +9,8 @@ import verify_rates as vr
 from verify_rates._experiment.runs import first_step, setup_of
 from verify_rates._guarantees import tuned_bound as search
 from verify_rates._guarantees.covered_run import leading_rate
-from verify_rates._guarantees.expectation import expected_errors
 from verify_rates._guarantees.proofs.other_values import least_gradient_share, lossless_momenta, safer_values
+from verify_rates._guarantees.quadratics.expectation import expected_errors
 from verify_rates._guarantees.tuned_bound import Remedy, tuned_bound
 from verify_rates.errors import Unsupported
 from verify_rates.proofs_check._writers.rate_certificates import Refused, certificate_of, confirm_rate

@@ -13,7 +13,7 @@ from typing import cast
 import numpy as np
 
 from verify_rates._guarantees.assumptions import _compressors_of
-from verify_rates._guarantees.expectation import FACTOR_AND_POWER
+from verify_rates._guarantees.quadratics.expectation import FACTOR_AND_POWER
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._edits import require_unedited
