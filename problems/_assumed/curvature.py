@@ -61,7 +61,8 @@ def _measure(survey: Survey, assumed: Assumed) -> Iterator[Range]:
     far = Range()
     if FAR_SIDE in points:
         move, gradients = points[FAR_SIDE] - survey.x0, survey.gradients(points[FAR_SIDE])
-        yield (far := _of_secant(survey, is_pooled, survey.x0, move[None], gradients))
+        far = survey.once(("far", is_pooled), partial(_of_secant, survey, is_pooled, survey.x0, move[None], gradients))
+        yield far
     if far.least > NEARLY * assumed.mu and survey.slope:
         yield search(points.get(MINIMISER, survey.x0), survey.passes)
 

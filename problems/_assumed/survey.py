@@ -42,6 +42,10 @@ def _survey_of(problem: Oracle, x0: bytes) -> Survey:
     return Survey(problem, np.frombuffer(x0).copy())
 
 
+def _longest(rows: np.ndarray) -> float:
+    return math.sqrt(np.einsum("...j,...j->...", rows, rows).max())
+
+
 class Survey:
     """Of a sum, it sees the gradients of the first term."""
 
@@ -78,8 +82,11 @@ class Survey:
 
     def rounding(self, x: np.ndarray, gradients: np.ndarray) -> float:
         """Bound the error of any of these gradients.  That of their point stays where they vanish."""
-        sizes = [np.linalg.norm(rows, axis=-1).max() for rows in (gradients, self.gradients(self.x0), self.slope * x)]
-        return self.rtol * float(sum(sizes))
+        return self.rtol * (_longest(gradients) + self._first_gradient + self.slope * _longest(x))
+
+    @cached_property
+    def _first_gradient(self) -> float:
+        return _longest(self.gradients(self.x0))
 
     @cached_property
     def passes(self) -> int:
@@ -100,8 +107,7 @@ class Survey:
     @cached_property
     def step(self) -> float:
         """The length of a gradient step from the start."""
-        longest = float(np.linalg.norm(self.gradients(self.x0), axis=1).max())
-        return longest / self.slope if longest and self.slope else 1.0
+        return self._first_gradient / self.slope if self._first_gradient and self.slope else 1.0
 
     @cached_property
     def points(self) -> dict[str, np.ndarray]:
