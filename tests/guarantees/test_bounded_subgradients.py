@@ -41,3 +41,11 @@ def test_a_bound_that_is_too_small_is_contradicted():
 def test_a_missing_constant_is_named(constants, cause):
     answer = vr.guarantee(vr.Experiment("gd", corner(**constants), {"lr": 0.01}, steps=5, engine="numpy"))
     assert answer.verdict == "inconclusive" and cause in answer.why
+
+
+def test_the_last_loss_is_tuned_without_a_known_minimum():
+    problem = regression(x_star=None, f_star=None, G2=None)
+    experiment = vr.Experiment("ef_sgd", problem, steps=40, measure="loss", **EF)
+    (row,) = vr.guarantee(experiment, over={"method": ["ef_sgd"]}, prove=False, jobs=1).to_dict()["rows"]
+    grid = [vr.simulate(experiment.replace(lr=2.0**-k)).values["loss"][0, -1] for k in range(6)]
+    assert row["tuned_gamma"] > 0 and row["last_loss"] <= 1.25 * min(grid)

@@ -16,14 +16,13 @@ from typing import cast
 import numpy as np
 
 from verify_rates._compare.answer.result import Arrived
+from verify_rates._pricing.arrivals import are_uneven
 from verify_rates._pricing.settings import BUFFER, Choice
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.asynchronous_costs import AsynchronousCosts
 from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates.solvers._worker_weights import weights_of
-from verify_rates.theory._timeline.stragglers import varies
 
-UNEVEN = 1.1  # between the workers' fractions of the updates; a smaller factor is not worth a word
 MAX_DESCENTS = 20_000  # steps towards the minimiser of the weighted objective
 TOLERANCE = 0.005  # relative, of the distance to that minimiser
 
@@ -42,10 +41,7 @@ def summarise_updates(space: SearchSpace, choice: Choice, task: Task) -> Arrived
     fractions_by_buffer = {size: costs.timing(link, choice | {BUFFER: size}).shares for size in buffers}
     uneven_buffer, fractions = max(fractions_by_buffer.items(), key=lambda pair: np.ptp(pair[1]))
 
-    # Workers with the same distribution of times and the same links differ by chance alone.
-    times = workers.times.distribution
-    is_by_chance = varies(times) and len(set(times)) == 1 and len(set(workers.times.bandwidths)) <= 1
-    if is_by_chance or fractions.max() < UNEVEN * fractions.min():
+    if not are_uneven(workers, fractions):
         fractions = np.full(workers.n, 1 / workers.n)
     # A server that reweights gives all workers the weight 1, but no weight helps a worker that never arrives.
     multipliers = np.sign(fractions) if workers.reweights else fractions

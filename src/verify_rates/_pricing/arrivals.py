@@ -72,7 +72,7 @@ class FirstToFinish:
             return "A round waits for all workers, so no update is stale."
         return (
             f"A round takes the first {workers.buffer} of {workers.n} updates. "
-            f"Their mean age is {format_two_digits(timing(workers).mean_age)} rounds, and tau is {workers.tau}."
+            f"Their mean age in rounds is {format_two_digits(timing(workers).mean_age)}, and tau is {workers.tau}."
         )
 
     def warnings(self) -> Iterator[str]:
