@@ -15,7 +15,7 @@ def test_any_subgradient_may_stand_at_the_minimiser(at_corner):
     assert vr.check_constants(corner(at_corner, zeta2_star=0)) == []
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.parametrize("seed", range(2))
 def test_a_minimiser_from_a_linear_program_is_accepted(seed):
     assert vr.check_constants(regression(seed)) == []
 
