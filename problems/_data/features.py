@@ -23,6 +23,7 @@ OFF_CENTRE = 3  # or its mean is so many standard deviations from 0
 COUNTING = 0.9  # share of the rows in which a counter has risen by 1
 MOST_CENTRED = 2**24  # entries of sparse rows that may be filled in
 _ID = re.compile(r"(?i:(^|[\W_])(u?u?ids?|idx|index|key|no\.?|nr))$|[a-z](Id|ID)$|^Unnamed: \d+$")
+_ENTRIES_AT_ONCE = 2**16
 
 
 class _Columns(NamedTuple):
@@ -35,7 +36,9 @@ class _Columns(NamedTuple):
 
 def _columns(A: Rows) -> _Columns:
     if isinstance(A, np.ndarray):
-        low, high, mean, deviation = A.min(axis=0), A.max(axis=0), A.mean(axis=0), A.std(axis=0)
+        low, high, mean = A.min(axis=0), A.max(axis=0), A.mean(axis=0)
+        blocks = np.array_split(A, min(len(A), 1 + A.size // _ENTRIES_AT_ONCE))  # A.std would copy all the data
+        deviation = np.sqrt(sum(np.square(block - mean).sum(axis=0) for block in blocks) / len(A))
     else:
         low, high = (extreme(axis=0).toarray().ravel() for extreme in (A.min, A.max))
         rows, d = A.shape

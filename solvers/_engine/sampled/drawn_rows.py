@@ -9,6 +9,7 @@ The operations are those of the array world, in the same order, so the states ke
 
 from __future__ import annotations
 
+import mmap
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from types import ModuleType
@@ -31,6 +32,7 @@ from verify_rates.solvers._tracing.graph import DECISIONS, FUNCTIONS, NUMBER, No
 from verify_rates.solvers._worker_weights import has_weights, weights_of
 from verify_rates.solvers.words import Kind
 
+_FEWEST_MAPPED = 2**22  # entries
 _ARITHMETIC = {"add": "add", "sub": "subtract", "mul": "multiply", "truediv": "divide"}  # and the library's names
 _MAKE_NEW_ROWS = frozenset({*_ARITHMETIC, "grad", "full_grad"})
 
@@ -62,6 +64,14 @@ def _has_rows(value: object) -> bool:
 
 def _is_zero_row(rows: object) -> bool:
     return getattr(rows, "ndim", 0) == 2 and len(cast(ndarray, rows)) == 1 and not cast(ndarray, rows).any()
+
+
+def _zeros(n: int, d: int, dtype: np.dtype, xp: ModuleType) -> ndarray:
+    """An array that takes memory only for the rows that are written.  NumPy's own asks for pages of several rows."""
+    if n * d < _FEWEST_MAPPED or not xp.__name__.startswith("numpy"):
+        return xp.zeros((n, d), dtype)
+    memory = mmap.mmap(-1, n * d * dtype.itemsize, access=mmap.ACCESS_COPY)
+    return np.frombuffer(memory, dtype).reshape(n, d)
 
 
 class RoundOnDrawnRows:
@@ -100,7 +110,7 @@ class RoundOnDrawnRows:
         elif v.drawn is others or ((v.drawn == others) | (xp.isnan(v.drawn) & xp.isnan(others))).all():
             return self._repeated(others, self.plan.n)
         else:
-            whole = xp.zeros((self.plan.n, self.plan.d), others.dtype)  # it takes memory only where it is written
+            whole = _zeros(self.plan.n, self.plan.d, others.dtype, xp)
             if others.any():
                 whole[...] = others
         whole[self.drawn] = v.drawn
