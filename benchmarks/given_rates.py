@@ -18,7 +18,7 @@ from sklearn import datasets
 import verify_rates as vr
 from verify_rates.problems import get_problem
 
-SEED_COUNTS = (None, 8, 3, 2)
+SEED_COUNTS = (None, 3)  # the usual number, and that of runs that are barely cheap
 LONGER = 3  # the runs last so many times the true steps
 COLUMNS = ("seeds", "task", "intervals that cover", "too early", "without an upper end", "no time", "median span")
 CLIENTS, BATCH, LOCAL_STEPS, RATE, LAM, ACCURACY, MOST_ROUNDS = 10, 10, 5, 0.1, 1e-3, 0.8, 120
