@@ -13,7 +13,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates._experiment.runs import setup_of
+from verify_rates._experiment.runs import first_step, setup_of
 from verify_rates._guarantees import assumptions, choices, noise_choice, run_budget
 from verify_rates._guarantees.premises import compressors, graphs, replay
 from verify_rates._guarantees.premises.certificate import Premises
@@ -22,13 +22,17 @@ from verify_rates._guarantees.timing import Timing
 from verify_rates._pricing.run_seconds import RunClock
 from verify_rates.cli import main
 from verify_rates.problems.families.quadratic import Quadratic
+from verify_rates.proofs_check._writers.fields import _stated
 from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.method import get_method
 from verify_rates.solvers.topologies import get_topology
+from verify_rates.theory._lyapunov.answers import Status
+from verify_rates.theory._lyapunov.job import checked_question
 from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._lyapunov.rounds.shrunk_messages import method_named
 from verify_rates.theory._lyapunov.rounds.unchanged_entries import with_unchanged_entries
 
@@ -219,6 +223,45 @@ def test_one_worker_cannot_stand_for_several_that_differ(case):
     fields = copy.deepcopy(Premises.of(rate).fields)
     fields["problem"]["n"] = "1"
     assert replayed(rate, setup, Premises(fields))
+
+
+def scripts_of(experiment):
+    """No proof is needed to replay a step."""
+    setup = setup_of(first_step(experiment))
+    question, _ = checked_question(setup.method, dict(setup.hyper), assumptions.class_of(setup).arguments, None, None)
+    scripted = ScriptedRound(question)
+    statement = {"measure": question.measure, "steps per round": scripted.period}
+    return Rate(Status.NO_BOUND, "", statement, {}), setup, Premises(_stated(scripted))
+
+
+OPERATIONS = {
+    "sign": lambda w, g: vr.mean(w, vr.sign(w, g)),
+    "vote": lambda w, g: vr.sign(w, vr.mean(w, vr.sign(w, g))),
+    "sampled sign": lambda w, g: vr.mean(w, vr.sign(w, vr.sample(w, g, 0.5))),
+    "clip": lambda w, g: vr.mean(w, vr.clip(w, g, 0.3)),
+    "rescale": lambda w, g: vr.rescale(w, vr.mean(w, g), 0.1, 0.3),
+    "normalise": lambda w, g: vr.mean(w, vr.rescale(w, g, 2, 2)),
+    "polar": lambda w, g: vr.orthogonalise(w, vr.mean(w, g), 2, 0),
+    "orthogonalise": lambda w, g: vr.mean(w, vr.orthogonalise(w, g, 2, 0.1)),
+    "newton_schulz": lambda w, g: vr.newton_schulz(w, vr.mean(w, g), 3),
+}
+
+
+@pytest.mark.parametrize("operation", OPERATIONS)
+def test_operators_in_their_standard_size_are_replayed(operation):
+    class State(NamedTuple):
+        x: vr.Shared
+
+    class Hyper(NamedTuple):
+        gamma: float
+
+    @vr.method(state=State, hyper=Hyper)
+    def with_operator(s, w, h, t):
+        return State(s.x - h.gamma * OPERATIONS[operation](w, vr.grad(w, s.x)))
+
+    rate, setup, premises = scripts_of(vr.Experiment(with_operator, PROBLEM, {"gamma": 0.1}))
+    assert replayed(rate, setup, premises) == ""
+    assert "it gives another x" in replayed(rate, replace(setup, hyper={"gamma": 0.1 * OFF}), premises)
 
 
 def test_the_replay_sees_another_measure():

@@ -268,6 +268,6 @@ class _Answers:
         arguments = [value, *(self._registers.read(cast(list, vector)) for vector in more)]
         # A sign would blow up what rounding has left of an entry that is 0.
         v, *others = (np.where(np.abs(one.rows) <= RTOL**2 * one.size, 0, one.rows) for one in arguments)
-        if not is_shared:
-            v, *others = map(self._of_each_worker, (v, *others))
-        return ArrayWorld.operate(self._world, v, name, others, numbers)
+        v, *others = map(np.atleast_2d if is_shared else self._of_each_worker, (v, *others))
+        result = ArrayWorld.operate(self._world, v, name, others, numbers)
+        return result[0] if is_shared else result
