@@ -99,14 +99,14 @@ def has_stopped_falling(errors: np.ndarray, expected_fall: float) -> bool:
 
 @np.errstate(all="ignore")
 def extrapolate_arrival(steps: np.ndarray, errors: np.ndarray, eps: float) -> float:
-    """Return when the error would reach eps if it went on falling at the rate of its second half.
+    """Return when the error would reach eps if it went on falling as from its second third to its last.
 
-    >>> round(extrapolate_arrival(np.arange(5), 0.1 ** np.arange(5), 1e-9))
-    9
+    >>> round(extrapolate_arrival(np.arange(9), 0.1 ** np.arange(9), 1e-12))
+    12
     """
-    middle = len(steps) // 2
-    rate = np.log(errors[middle] / errors[-1]) / (steps[-1] - steps[middle])
-    return float(steps[-1] + (np.log(errors[-1] / eps) / max(rate, 0) if errors[-1] > eps else 0))
+    (_, earlier, late), (_, then, now) = _medians_of_thirds(errors), _medians_of_thirds(steps)
+    rate = np.log(np.divide(earlier, late)) / (now - then)
+    return float(now + (np.log(late / eps) / np.maximum(rate, 0) if late > eps else 0))
 
 
 def is_rising(errors: np.ndarray) -> bool:

@@ -37,11 +37,6 @@ def seconds_of_seed(plan: Plan, engine: object, *, is_double: bool) -> float:
     return SEED_SECONDS + expected_seconds(engine, plan, PRICED_SEEDS, is_double=is_double) / PRICED_SEEDS
 
 
-def affordable_seeds(plan: Plan, engine: object, seconds: float, *, is_double: bool) -> int:
-    """Return how many runs of this plan fit into the seconds; 0 if the cost of a step is unknown."""
-    return 0 if is_own(plan.problem) else int(seconds / seconds_of_seed(plan, engine, is_double=is_double))
-
-
 def factor_on_seeds(span: float, most: float) -> int:
     """Return the power of 2, up to ``most``, by which more seeds narrow an interval of this span to ``PRECISION``.
 

@@ -86,7 +86,8 @@ def guess_start(runner: Runner, task: Task, settings: Settings) -> Start:
         return Start(FIRST_RATE, steps, is_close=False)
     task.require_gradient()
     # The natural step size moves as far as gradient descent does at 1/L.  A delay of tau rounds divides it by 1 + tau.
-    return Start(runner.natural_step_size(task, settings) * runner.steps_per_round(settings) / lag, steps, False)
+    gamma = runner.natural_step_size(task, settings) * runner.steps_per_round(settings) / lag
+    return Start(gamma, steps, is_close=False)
 
 
 def survey_step_sizes(

@@ -21,7 +21,7 @@ from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs import schedule_tuner, step_size_search
 from verify_rates._tuning.runs.divergence import extrapolate_arrival
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import MAX_STEPS, Convergence, Record, Run, Runner
+from verify_rates._tuning.runs.runner import FEW_STEPS, MAX_STEPS, Convergence, Record, Run, Runner
 from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates._tuning.runs.seed_counts import COSTLY_FACTOR, MEASURING_SECONDS, factor_on_seeds
 from verify_rates._tuning.runs.special_case import SpecialCase
@@ -171,11 +171,11 @@ class Tuner:
     def _is_far_behind_prediction(self, choice: Choice) -> bool:
         """Return whether a short run falls too slowly to arrive within the patience of a long one.
 
-        The model only approximates a biased compressor, and so can miss its floor.
+        The model only approximates a biased compressor, and so can miss its floor.  A very short run says nothing.
         """
         (gamma, expected), task = self._predicted(choice), self._entrant.task
         runner, settings = self._runner_and_settings(choice)
-        if runner.messages is None or runner.is_random(task, settings):
+        if runner.messages is None or runner.is_random(task, settings) or expected <= HORIZON_GROWTH * FEW_STEPS:
             return False
         run = self._run_at(choice, gamma, expected / HORIZON_GROWTH, fresh=False).run
         steps, (errors,), *_ = runner.record(task, run)
@@ -375,9 +375,8 @@ class Tuner:
                 return known.convergence.steps
 
         if self.is_final:
-            tuned = time_step_size(
-                entrant.runner, entrant.task, settings, self._eps, self.guess_start(choice), max_steps
-            )
+            start = self.guess_start(choice)
+            tuned = time_step_size(entrant.runner, entrant.task, settings, self._eps, start, max_steps)
         else:
             tuned = self.search_step_size(choice, self._choose_start(space, choice), max_steps)
         return self._store_search(choice, tuned)
@@ -402,11 +401,8 @@ class Tuner:
         # While no choice has converged and none is predicted to, a larger batch gets no more work than the smallest.
         if not has_rival and self._predicted(choice).steps > MAX_STEPS:
             steps /= batches_of(choice) / batches_of(entrant.mildest)
-        return min(
-            steps,
-            MAX_STEPS,
-            entrant.plan.most_rounds * entrant.runner.steps_per_round(entrant.complete(choice)),
-        )
+        period = entrant.runner.steps_per_round(entrant.complete(choice))
+        return min(steps, MAX_STEPS, entrant.plan.most_rounds * period)
 
     def _choose_start(self, space: SearchSpace, choice: Choice) -> Start:
         """Start at the prediction, or else at the nearest choice that has converged, or else at a guess."""
