@@ -195,15 +195,15 @@ class JointSearch:
         return self._begin(self._point_of(gamma, choice), steps)
 
     def _tune_length(self, point: np.ndarray) -> np.ndarray:
-        """Tune the length of a step.  Dear runs are surveyed once, unless they have not learnt much."""
+        """Tune the length of a step alone."""
         along = np.eye(len(point))[0]
 
         def has_learnt(move: float) -> bool:
             return self._score(point + move * along) < self._score_of_miss(STALLED)
 
-        if self._entrant.task.is_accuracy and not (self._runner.is_dear and self._has_surveyed and has_learnt(0)):
-            self._has_surveyed = True
-            point = point + survey_step_sizes(partial(self._is_better, point, along), has_learnt) * along
+        if self._entrant.task.is_accuracy:
+            again, self._has_surveyed = self._has_surveyed and self._runner.is_dear, True
+            point = point + survey_step_sizes(partial(self._is_better, point, along), has_learnt, again=again) * along
         return self._climb(point, axis=0)
 
     def _climb(self, point: np.ndarray, axis: int) -> np.ndarray:

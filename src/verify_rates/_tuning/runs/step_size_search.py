@@ -91,14 +91,20 @@ def guess_start(runner: Runner, task: Task, settings: Settings) -> Start:
 
 
 def survey_step_sizes(
-    is_better: Callable[[float, float], bool], has_learnt: Callable[[float], bool], log_factor: float = 0.0
+    is_better: Callable[[float, float], bool],
+    has_learnt: Callable[[float], bool],
+    log_factor: float = 0.0,
+    again: bool = False,
 ) -> float:
     """Return the best of widely spaced step sizes, as log2 of a factor.
 
     An accuracy does not change with the length of the weights.  So it is alike at all step sizes that are far too
     short, and at all that are far too long, and a climb would stay there.  If no near one ``has_learnt`` much, the
-    survey covers the whole range.
+    survey covers the whole range.  Dear runs that are surveyed ``again`` try only shorter step sizes, which gain most
+    from a longer horizon.
     """
+    if again and has_learnt(log_factor):
+        return surveyed(is_better, log_factor, SURVEY_STRIDE, SURVEY_REACH - 1, (-MAX_HALVINGS, log_factor))
     ends = (-MAX_HALVINGS, MAX_HALVINGS)
     best = surveyed(is_better, log_factor, SURVEY_STRIDE, SURVEY_REACH, ends)
     return best if has_learnt(best) else surveyed(is_better, best, SURVEY_STRIDE, MAX_HALVINGS, ends)
@@ -114,9 +120,7 @@ def search_step_size(
     final_errors: list[float] = []  # the best one at each horizon so far
     while True:
         climb = _StepSizeClimb(runner, task, settings, eps, gamma, horizon)
-        # Dear runs are surveyed once, unless none of them has learnt much.
-        surveys = not (climb.runner.is_dear and min(final_errors, default=1) < STALLED)
-        best_gamma, run = climb.best(is_close=start.is_close and not final_errors, surveys=surveys)
+        best_gamma, run = climb.best(is_close=start.is_close and not final_errors, again=bool(final_errors))
         if math.isinf(run.steps) and _has_stalled([*final_errors, run.relative_error]):
             best_gamma, run = climb.search_below_plateau(best_gamma)
         final_errors.append(run.relative_error)
@@ -301,15 +305,17 @@ class _StepSizeClimb:
     def _log_factor(self, gamma: float) -> float:
         return round(2 * math.log2(gamma / self.gamma)) / 2  # the climb has moved in halves
 
-    def best(self, is_close: bool, log_factor: float = 0.0, surveys: bool = True) -> tuple[float, Convergence]:
+    def best(self, is_close: bool, log_factor: float = 0.0, again: bool = False) -> tuple[float, Convergence]:
         """Return the best step size and its run.  The climb moves by factors of 2, and then of sqrt(2)."""
         while self._run(log_factor).diverged and log_factor > -MAX_HALVINGS:
             log_factor -= 1
         ends = (-MAX_HALVINGS, MAX_HALVINGS)
         is_worth_refining = True
         if not is_close:
-            if self.task.is_accuracy and surveys:
-                log_factor = survey_step_sizes(self.is_better, self._has_learnt, log_factor)
+            if self.task.is_accuracy:
+                log_factor = survey_step_sizes(
+                    self.is_better, self._has_learnt, log_factor, again and self.runner.is_dear
+                )
             log_factor = climbed(self.is_better, log_factor, [1], ends)
             is_cheap = self.horizon <= LONG_RUN and not self.runner.is_dear
             is_worth_refining = is_cheap or self._run(log_factor).steps < math.inf
