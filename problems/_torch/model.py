@@ -122,7 +122,7 @@ class Model:
         tensors = [*self.weights, outputs] if isinstance(outputs, torch.Tensor) else self.weights
         return not all(tensor.isfinite().all() for tensor in tensors)
 
-    def add_gradient(self, loss: torch.Tensor, weight: float, out: np.ndarray, *, is_first: bool = False) -> None:
+    def add_gradient(self, loss: torch.Tensor, weight: float, out: np.ndarray, is_first: bool = False) -> None:
         """Add a multiple of the gradient, after the user's hooks have seen it.  The first one overwrites ``out``."""
         if not loss.requires_grad:
             raise UsageError("the loss has no gradient; compute it from the module's outputs, without detach or item.")

@@ -87,7 +87,7 @@ FAULTS = {
     ),
     "batches are summed": (
         "batches of client 0",
-        before(model.Model, "add_gradient", lambda self, loss, _, out: (self, loss, 1, out)),
+        before(model.Model, "add_gradient", lambda self, loss, _, *rest: (self, loss, 1, *rest)),
     ),
     "matrices are read by columns": (GRADIENT, after(model, "_as_array", np.transpose)),
     "gradients pass through half precision": (GRADIENT, after(model, "_as_array", np.float16)),
