@@ -7,9 +7,11 @@ from types import SimpleNamespace
 
 import numpy as np
 import pytest
+from last_guard import leave_only_the_runs
 
 import verify_rates as vr
 from verify_rates._guarantees import noise_choice
+from verify_rates._guarantees.assumptions import Refuted
 from verify_rates._guarantees.quadratics.prediction import _ends_of_rates
 from verify_rates._guarantees.run_rate import _moves_like_adam, class_of_run
 from verify_rates._guarantees.tuned_bound import tuned_bound
@@ -58,6 +60,9 @@ def test_weighted_workers_get_the_variance_of_their_weighted_mean(noise, sharpne
     shares = shares_of_bound()
     assert shares.max() <= 1 and shares[-1] > sharpness
     monkeypatch.setattr(noise_choice, "weights_of", lambda problem: np.ones(problem.n))
+    with pytest.raises(Refuted, match="sigma2"):
+        shares_of_bound()
+    leave_only_the_runs(monkeypatch)
     assert shares_of_bound().max() > 1
 
 

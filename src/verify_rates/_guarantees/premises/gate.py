@@ -31,7 +31,7 @@ def require_fit(bounds: Iterable[Rate], setup: Setup) -> None:
         doing("testing the bound's constants")
         premises = Premises.of(proved)
         chosen = {name: value for name, value in proved.hyper.items() if isinstance(value, int | float)}
-        at_values = replace(setup, hyper=setup.hyper | chosen)
+        at_values = replace(setup, hyper={**setup.hyper, **chosen})
         require_no_fault(
             itertools.chain(
                 _of_problem(premises, proved, setup),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -110,7 +110,7 @@ class Registers:
         self._sizes.append(float(np.abs(rows).max()))
 
     def number(self, text: str) -> float:
-        return float(value_of(text, self._letters)) if self._letters else as_number(text)
+        return float(cast(Fraction, value_of(text, dict(self._letters)))) if self._letters else as_number(text)
 
     def read(self, vector: Sequence[Combination]) -> Value:
         """A vector combines the registers' means, and their deviations from these."""
