@@ -151,7 +151,7 @@ def test_last_values_stand_beside_what_their_steps_have_cost(methods, network, t
 def test_the_concentration_of_a_split_has_its_name_and_the_legend_stands_above_the_panel():
     problem = "logistic(data=digits, samples=100, shards=dirichlet)"
     e = vr.Experiment("fedavg(lr=0.1)", problem, workers=2, steps=2, measure="loss", engine="numpy")
-    figure = vr.guarantee(e, over={"problem.alpha": [1, 10]}, prove=False).plot(x="problem.alpha")
+    figure = vr.guarantee(e, over={"problem.alpha": [1, 10]}, prove=False).plot(x="problem.alpha", title="two\nlines")
     figure.draw_without_rendering()
     (panel,) = figure.axes
     assert panel.get_xlabel() == "Dirichlet concentration"

@@ -204,6 +204,8 @@ def finish(figure: Figure, series: Sequence[str] = ()) -> None:
         style_overrides.fit_texts(figure)
         if len(figure.axes) == 1:
             style_overrides.make_room_for_legend(figure.axes[0])
+    for axes in figure.axes:
+        style_overrides.lift_legend_over_title(axes)
 
 
 def set_spellings(figure: Figure, spellings: Mapping[str, str]) -> None:

@@ -16,7 +16,6 @@ from matplotlib.figure import Figure
 from matplotlib.legend import Legend
 from matplotlib.lines import Line2D
 from matplotlib.ticker import PercentFormatter
-from matplotlib.transforms import offset_copy
 
 from verify_rates._experiment.record import LEARNING_RATES
 from verify_rates._experiment.runs import setup_of
@@ -38,7 +37,7 @@ from verify_rates._guarantees.sweep.record import Record, has_only_given_rates
 from verify_rates._guarantees.sweep.rows import learning_rate_of
 from verify_rates._guarantees.timing import Timing
 from verify_rates._guarantees.verdict import Verdict
-from verify_rates._plots import canvas, figures, shared_axes
+from verify_rates._plots import canvas, figures, shared_axes, style_overrides
 from verify_rates._plots.curves.colours import COLOURS
 from verify_rates._plots.guarantees.looks import colour_curves
 from verify_rates._plots.history import QUANTITIES, SIZE, X_LABELS, check_format, guarantees_figure
@@ -54,7 +53,6 @@ UNTUNED = ("-.", "x")  # of a setting that the tuner cannot take, beside tuned o
 RUNS = ("tuned", "simulated")
 SAME_TIME = 0.1  # relative; closer lines hide each other, since the axis spans several decades
 MOST_TICKS = 7
-TITLE_GAP = 0.05  # inches, between the title and the panel
 TICK_WIDTH = 0.6  # inches, of a label with a unit
 
 
@@ -262,6 +260,8 @@ def _times_to_draw(record: Record, unit: str) -> dict[str, float]:
     """A run at the learning rate of a proof mostly repeats that proof, so a tuned one takes its place."""
     is_comparable = record.checked.measure == record.measure
     times = {kind: cost.of(unit) if is_comparable else math.nan for kind, cost in record.checked.costs.items()}
+    if not record.checked.has_proofs:
+        del times["proved"]
     if record.tuned and record.was_tuned:
         del times["simulated"]
         times["tuned"] = record.tuned.cost.of(unit)
@@ -292,14 +292,12 @@ def _draw_legend(axes: Axes, lines: dict[str, tuple[str, str]], *, has_gaps: boo
 
 def _draw_legend_above(axes: Axes, handles: Sequence[Artist]) -> Legend:
     """It stands over the title, where no curve or interval can cross it, in as few rows as fit the panel."""
-    figure = axes.figure.figure
-    title_height = axes.title.get_window_extent().height / figure.dpi + TITLE_GAP
-    over_title = offset_copy(axes.transAxes, figure, y=title_height)
-    place: dict = {"loc": "lower center", "bbox_to_anchor": (0.5, 1), "bbox_transform": over_title}
     for rows in range(1, len(handles) + 1):
-        legend = axes.legend(handles=handles, ncols=math.ceil(len(handles) / rows), **place)
+        legend = axes.legend(handles=handles, ncols=math.ceil(len(handles) / rows), loc="lower center")
         if legend.get_window_extent().width <= axes.bbox.width:
             break
+    legend.set_gid(style_overrides.OVER_TITLE)
+    style_overrides.lift_legend_over_title(axes)
     return legend
 
 
