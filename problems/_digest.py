@@ -9,6 +9,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from verify_rates.problems._gradient_accumulation import Averaged
+from verify_rates.problems._known_constants import global_constants
 from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems.base import Family, Problem
 from verify_rates.solvers._tracing.side_effects import fingerprint
@@ -34,6 +35,14 @@ def fingerprint_of(problem: Oracle) -> str | None:
     except _Opaque:
         return None
     return digest.hexdigest()[:32]
+
+
+@np.errstate(all="ignore")
+def probe_problem(problem: Oracle) -> list[object]:
+    """Return numbers that show a change in place of an array that the problem has made from its options."""
+    generator, constants = np.random.default_rng(0), global_constants(problem)
+    gradients = problem.grads(generator.standard_normal(problem.d), generator.spawn(problem.n))
+    return [constants.L, constants.L_max, constants.mu, constants.mu_min, gradients]
 
 
 def _parts(problem: object) -> Iterator[object]:

@@ -280,8 +280,8 @@ class Softmax(_LinearProblem):
             moments = gram(self.A, self._weights)[0]
         x, is_found = np.zeros(self.d), False
         if self._has_large_rows and moments is not None and self.classes <= _softmax_newton.MOST_CLASSES:
-            options = {"classes": self.classes, "lam": self.lam}
-            x, is_found = _softmax_newton.DenseSearch(self.A, self.y, self._weights, moments, **options).minimise()
+            search = partial(_softmax_newton.DenseSearch, classes=self.classes, lam=self.lam)
+            x, is_found = search(self.A, self.y, self._weights, moments).minimise()
         return x if is_found else newton(self.value, self._mean_grad, partial(self._newton_step, moments=moments), x)
 
     def _newton_step(self, x: np.ndarray, g: np.ndarray, moments: np.ndarray | None) -> np.ndarray:

@@ -31,8 +31,7 @@ if TYPE_CHECKING:
     from verify_rates.solvers._engine.history import Setup
 
 with later():
-    from verify_rates.problems._digest import fingerprint_of
-    from verify_rates.problems._known_constants import global_constants
+    from verify_rates.problems._digest import fingerprint_of, probe_problem
 
 SWITCH = "VERIFY_RATES_KEEP_THEOREMS"
 
@@ -81,12 +80,7 @@ def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
     if (content := digest_of(problem)) is None:
         raise _NoKey
     yield content
-    # These notice a change in place of an array that the problem has made from its options.
-    generator = np.random.default_rng(0)
-    with np.errstate(all="ignore"):
-        gradients = problem.grads(generator.standard_normal(problem.d), generator.spawn(problem.n))
-    constants = global_constants(problem)
-    yield from _texts_of([constants.L, constants.L_max, constants.mu, constants.mu_min, gradients])
+    yield from _texts_of(probe_problem(problem))
 
 
 @until_next_call
