@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import cast
 
 import numpy as np
 
@@ -78,8 +77,8 @@ def with_claim(answer: Guarantee, claim: Claim) -> Guarantee:
 
 def _require_true_letters(claim: Claim, setup: Setup) -> None:
     """A wrong constant must neither pass a claim nor be blamed on it."""
-    constants = constants_of(claim, setup.problem, setup.compressor, setup.topology)
-    letters = cast("dict[str, float | None]", constants | letters_of_start(setup.problem, setup.x0))
+    letters = constants_of(claim, setup.problem, None, setup.topology)  # the gate asks the compressor itself
+    letters |= letters_of_start(setup.problem, setup.x0)
     require_true_letters(letters, setup, per_worker=claim.setting.per_worker)
 
 
