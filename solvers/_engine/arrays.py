@@ -121,7 +121,7 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     reads: Reads | None = None  # for a step that calls stale
     idle_plan: Plan | None = None  # of a run whose undrawn workers may be idle
     foreseen: list[bool] | None = None  # the sample at the end of this round, if it was drawn ahead
-    remembers_start: bool = False  # the losses of steps 0 and 1 are kept until the user's call ends
+    remembers_start: bool = False  # the state is still the start, whose losses are kept until the user's call ends
 
     reading = "a run"
     keeps_queues: ClassVar[bool] = True  # the queue that ``delay`` returns is the one that its next call gets
@@ -435,7 +435,7 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
 
     def _evaluated(self, function: Callable[[ndarray], float], model: ndarray) -> float:
         """The checks, the trial steps and the runs of one call all measure the start, by a pass over the data."""
-        if self.remembers_start and self.t <= 1:
+        if self.remembers_start:
             return _remembered(function, model.tobytes(), model.dtype)
         return function(model)
 

@@ -13,12 +13,13 @@ from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
 from types import ModuleType
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 from numpy import ndarray
 
 from verify_rates._support.calls import until_next_call
+from verify_rates.solvers._caching.behaviour import Part
 from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld, Run, distinct_rows, is_finite, to_host, world_of
 from verify_rates.solvers._engine.batched_measures import is_in_search
 from verify_rates.solvers._engine.plan import DrawnRounds, Plan, Seed, Trial
@@ -28,6 +29,7 @@ from verify_rates.solvers._engine.sampled.reading import NeedsAllWorkers, Round,
 from verify_rates.solvers._engine.sampled.skipped_draws import Draws, draws_of
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tracing.graph import Path
+from verify_rates.solvers.oracle import Compressor
 from verify_rates.solvers.words import Kind
 
 FEWEST_ENTRIES = 2**17  # of all workers' vectors; with fewer, reading a round takes as long as their arithmetic
@@ -37,12 +39,16 @@ MOST_BUSY_SHARE = 0.5  # compiled code takes about half the time for an entry, a
 NewWorld = Callable[..., ArrayWorld]
 
 _stays_at_start = ContextVar("stays_at_start", default=False)
-_remembered_draws = until_next_call(draws_of)
 
 
 def _compressor_draws(plan: Plan) -> Draws:
-    is_hashable = type(plan.compressor).__hash__ is not None
-    return (_remembered_draws if is_hashable else draws_of)(plan.compressor, plan.d)
+    part = Part("compressor", plan.compressor, plan.d)  # a user's object need not be hashable
+    return _draws_of_part(part)
+
+
+@until_next_call
+def _draws_of_part(part: Part) -> Draws:
+    return draws_of(cast(Compressor | None, part.thing), part.d)
 
 
 def with_drawn_rounds(plan: Plan) -> Plan:
@@ -180,7 +186,10 @@ class CompactRun(SampledRun):
         self.world.remembers_start = True
 
     def step(self, s: ArrayState, h: NamedTuple, stop: int) -> ArrayState:
-        return s if self._stays else super().step(s, h, stop)
+        if self._stays:
+            return s
+        self.world.remembers_start = False
+        return super().step(s, h, stop)
 
     def _resume(self) -> ArrayState:
         return self._state

@@ -26,7 +26,7 @@ from verify_rates.problems.checks import SEGMENT, _normalised
 from verify_rates.solvers._engine.arrays import Run
 from verify_rates.solvers._engine.engine_choice import Float32
 from verify_rates.solvers._engine.history import History, Setup
-from verify_rates.solvers._engine.preparation import Delays, make_plan
+from verify_rates.solvers._engine.preparation import Delays, make_plan, require_room_for_rows
 from verify_rates.solvers._engine.tensor_operations import world_for
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.oracle import Compressor, Oracle
@@ -102,6 +102,7 @@ def _first_run(history: History, setup: Setup, steps: int) -> Run:
     )
     xp = np if settings["dtype"] == "float64" else Float32(np)
     plan = replace(plan, idle_round=0)  # the estimates read all workers' models, also within a round
+    require_room_for_rows(plan, of_all=True)
     return Run(plan, (settings["seed"], settings["trials"][0]), xp, world_for)
 
 
