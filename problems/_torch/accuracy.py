@@ -37,7 +37,9 @@ def read_sheets(model: Model, samples: Samples) -> list[Sheet]:
     model.load(model.start)
     model.set_mode(dropout=False, batch_statistics=False)
     sheets: list[Sheet] = []
+    total = 0.0
     for seed, (rows, weight) in enumerate(model.passes_over(samples)):
+        total += weight * len(rows)
         enough = model.enough(rows)
         prober = Prober(Pass(model, samples, enough, seed))
         if (key := read_key(prober)) is None:
@@ -50,7 +52,19 @@ def read_sheets(model: Model, samples: Samples) -> list[Sheet]:
         raise cannot_tell(NO_CLASSES)
     if sheets[0].key.place is None:
         warn("the module returns no scores of classes, so the accuracy is that of the scores in its cross entropy.")
-    return sheets if sheets[0].key.axis is not None else _settle_decisions(sheets)
+    sheets = sheets if sheets[0].key.axis is not None else _settle_decisions(sheets)
+    _warn_of_uncounted_samples(sheets, total)
+    return sheets
+
+
+def _warn_of_uncounted_samples(sheets: Sequence[Sheet], total: float) -> None:
+    """Padding needs no word.  But if a loss ignores whole samples, a plain loop may well count them."""
+    if any(sheet.key.labels.numel() != len(sheet.rows) for sheet in sheets):
+        return
+    counted = sum(sheet.weight * int((sheet.key.labels != UNCOUNTED).sum()) for sheet in sheets)
+    if not math.isclose(counted, total):
+        percent = 100 * (1 - counted / total)
+        warn(f"the accuracy leaves out {percent:.3g} % of the held-out samples, since they do not affect the loss.")
 
 
 def _settle_decisions(sheets: list[Sheet]) -> list[Sheet]:
@@ -61,7 +75,10 @@ def _settle_decisions(sheets: list[Sheet]) -> list[Sheet]:
         if len(thresholds) != 1:
             raise cannot_tell("its loss does not show whether the outputs are logits or probabilities")
         if sheets[0].key.labels.numel() > len(sheets[0].rows):
-            warn("each sample has several labels of 0 or 1, and the accuracy counts each of them, also the zeros.")
+            warn(
+                "each sample has several labels of 0 or 1, and the accuracy counts each of them, also the zeros.  "
+                "The share of samples whose labels are all right can be far lower, and needs a measure of your own."
+            )
         threshold = thresholds.pop()
         keys = [sheet.key._replace(threshold=threshold) for sheet in sheets]
     return [sheet._replace(key=key) for sheet, key in zip(sheets, keys, strict=True)]

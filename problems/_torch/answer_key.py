@@ -54,15 +54,15 @@ class Key(NamedTuple):
 def cannot_tell(cause: str) -> UsageError:
     return UsageError(
         f"the accuracy of this model cannot be told, since {cause}; measure held_out_loss, or give as the measure a "
-        "function of (s, w, h) that loads the weights s.x, or the mean of their rows, into your module and returns "
-        "its error rate."
+        "function of (s, w, h) that loads the weights s.x, or the mean of their rows, into a copy of your module and "
+        "returns its error rate."
     )
 
 
 def read_key(prober: Prober, seed: int = 0) -> Key | None:
     """Return None if no label of the pass affects the loss."""
     probed = prober.probe(seed)
-    entropies = _entropies_that_count(probed)
+    entropies = _entropies_that_count(probed, may_be_padded=not _has_one_label_each(prober))
     probes = _distinct(probed.probes)
     heads: dict[Place, Key] = {}
     weights: dict[Place, float] = {}
@@ -95,6 +95,12 @@ def read_key(prober: Prober, seed: int = 0) -> Key | None:
     return None
 
 
+def _has_one_label_each(prober: Prober) -> bool:
+    """Whether each sample has one class as its target, as a number or as a row of probabilities."""
+    targets, rows = tensors_in(prober.call.targets), len(prober.one.rows)
+    return bool(targets) and all(one.numel() == rows or (one.ndim == 2 and one.is_floating_point()) for one in targets)
+
+
 def _is_main(place: Place | None) -> bool:
     return bool(place and place[-1] in MAIN_NAMES)
 
@@ -108,11 +114,11 @@ def _distinct(probes: dict[Place, torch.Tensor]) -> dict[Place, torch.Tensor]:
 # --- through a cross entropy ---
 
 
-def _entropies_that_count(probed: Probed) -> list[tuple[CrossEntropy, torch.Tensor]]:
+def _entropies_that_count(probed: Probed, *, may_be_padded: bool) -> list[tuple[CrossEntropy, torch.Tensor]]:
     """Each with its labels.  Beside hard labels, soft ones are a teacher's."""
     entropies = probed.calls.entropies
     hard = [one for one in entropies if _are_whole(one.labels)]
-    labelled = [(one, _labels_of(one, probed.loss)) for one in hard or entropies]
+    labelled = [(one, _labels_of(one, probed.loss, may_be_padded=may_be_padded)) for one in hard or entropies]
     return [(one, labels) for one, labels in labelled if (labels != UNCOUNTED).any()]
 
 
@@ -124,7 +130,8 @@ def _class_axis(entropy: CrossEntropy) -> int:
     return min(1, entropy.scores.ndim - 1)
 
 
-def _labels_of(entropy: CrossEntropy, loss: torch.Tensor) -> torch.Tensor:
+def _labels_of(entropy: CrossEntropy, loss: torch.Tensor, *, may_be_padded: bool) -> torch.Tensor:
+    """In a sequence or an image, the class weight 0 marks padding.  A whole sample of such a class still counts."""
     labels, weights = entropy.labels.detach(), entropy.options.get("weight")
     counts = derivative(loss, entropy.result) != 0
     if entropy.threshold is not None:
@@ -137,7 +144,7 @@ def _labels_of(entropy: CrossEntropy, loss: torch.Tensor) -> torch.Tensor:
     else:
         labels = labels.long()
         counts = counts & (labels != entropy.options.get("ignore_index"))
-    if isinstance(weights, torch.Tensor):
+    if may_be_padded and isinstance(weights, torch.Tensor):
         counts = counts & (weights[labels * counts] != 0)
     return torch.where(counts, labels, UNCOUNTED)
 

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import copy
 import math
+import re
+import textwrap
+from pathlib import Path
 from types import SimpleNamespace
 
 import numpy as np
@@ -297,19 +301,48 @@ def test_stacked_heads_and_a_second_sigmoid_are_refused(X):
         accuracy_of(nn.Sequential(nn.Linear(FEATURES, 1), nn.Sigmoid()), nn.BCEWithLogitsLoss(), X, y[:, None].float())
 
 
-@pytest.mark.parametrize("method", ["sgd(lr=0.5)", "local_sgd(H=2, lr=0.5)"])
-def test_a_measure_of_ones_own_takes_its_place(X, method):
-    module, y = nn.Linear(FEATURES, CLASSES), torch.randint(CLASSES, (ROWS,))
+def run_with_the_manuals_measure(method, module, X, y):
     problem = vr.torch_problem(module, nn.CrossEntropyLoss(), [(X, y)] * 2, batch=8, held_out=(X, y))
+    manual = (Path(__file__).parents[2] / "docs/reference/runs.md").read_text(encoding="utf-8")
+    names = {"copy": copy, "torch": torch, "vr": vr, "model": module, "X_train": X, "X_test": X, "y_test": y}
+    exec(textwrap.dedent(re.search(r"    def error_rate.*\n(?:.+\n)+", manual)[0]), names)
+    return vr.simulate(method, problem, steps=6, measures=[names["error_rate"], "held_out_accuracy"]).values
 
-    def error_rate(s, w, h):
-        x = s.x if s.x.ndim == 1 else vr.mean(w, s.x)
-        weights = torch.tensor(x, dtype=torch.float32)
-        nn.utils.vector_to_parameters(weights, module.parameters())
-        return (module(X).argmax(1) != y).double().mean().item()
 
-    runs = vr.simulate(method, problem, steps=6, measures=[error_rate, "held_out_accuracy"])
-    np.testing.assert_allclose(runs.values["error_rate"], 1 - runs.values["held_out_accuracy"])
+@pytest.mark.parametrize("method", ["sgd(lr=0.5)", "local_sgd(H=2, lr=0.5)"])
+def test_a_measure_of_ones_own_takes_its_place_and_leaves_the_module_alone(X, method):
+    module = nn.Linear(FEATURES, CLASSES)
+    before = module.weight.clone()
+    values = run_with_the_manuals_measure(method, module, X, torch.randint(CLASSES, (ROWS,)))
+    np.testing.assert_allclose(values["error_rate"], 1 - values["held_out_accuracy"])
+    assert module.training and torch.equal(module.weight, before)
+
+
+def test_a_measure_of_ones_own_has_the_statistics_of_the_training_data(X):
+    module = nn.Sequential(nn.BatchNorm1d(FEATURES), nn.Linear(FEATURES, CLASSES))
+    y = module[1]((X - X.mean(0)) / X.std(0)).argmax(1)
+    assert run_with_the_manuals_measure("sgd(lr=0.5)", module, X + 5, y)["error_rate"][0, 0] == 0
+
+
+@pytest.mark.parametrize("is_one_hot", [False, True])
+def test_a_class_of_weight_0_counts_if_each_sample_has_one_label(X, is_one_hot, caplog):
+    module, y = nn.Linear(FEATURES, CLASSES), torch.randint(CLASSES, (ROWS,))
+    loss, labels = nn.CrossEntropyLoss(torch.tensor([1.0, 0.0, 2.0])), torch.eye(CLASSES)[y] if is_one_hot else y
+    assert accuracy_of(module, loss, X, labels) == share(module(X).argmax(1) == y)
+    assert "leaves out" not in caplog.text
+
+
+@pytest.mark.parametrize(
+    "loss",
+    [
+        lambda s, y: functional.cross_entropy(s, y, ignore_index=0),
+        lambda s, y: -(s.log_softmax(1).gather(1, y[:, None])[:, 0] * torch.tensor([0, 1, 2])[y]).mean(),
+    ],
+)
+def test_samples_that_the_loss_ignores_are_named(X, loss, caplog):
+    module, y = nn.Linear(FEATURES, CLASSES), torch.arange(ROWS) % CLASSES
+    assert accuracy_of(module, loss, X, y) == share((module(X).argmax(1) == y)[y != 0])
+    assert "leaves out 34.1 % of the held-out samples" in caplog.text  # 14 of 41
 
 
 def test_a_measurement_runs_the_module_once_and_not_the_loss(X, monkeypatch):
