@@ -22,6 +22,7 @@ from verify_rates.problems._data.datasets import Dataset, Preparation, dataset, 
 from verify_rates.problems._data.libsvm_columns import with_common_columns
 from verify_rates.problems._data.purpose import Purpose
 from verify_rates.problems._data.repeated_rows import of_repeated_rows
+from verify_rates.problems._data.scales import measure_size, of_other_scale
 from verify_rates.problems._data.usage_report import listed
 from verify_rates.solvers._data_paths import paths_in
 
@@ -126,7 +127,8 @@ def like_training(test: Dataset, training: Dataset, positive: str | float | None
 
     sets = (training, test) if training._has_bytes == test._has_bytes else (training.in_floats(), test.in_floats())
     known, own = ([one.A, one.y[:, None]] for one in sets)
-    return replace(test, account=test.account.warning(*of_repeated_rows([known], own)))
+    doubts = of_repeated_rows([known], own) + of_other_scale(*(measure_size([one.A]) for one in sets))
+    return replace(test, account=test.account.warning(*doubts))
 
 
 def _spelt_like(test: Dataset, training: Dataset) -> Dataset:

@@ -12,10 +12,12 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.files import NoSamples
-from verify_rates.problems._data.idx import are_idx_files, read_images
+from verify_rates.problems._data.idx import WHITE, are_idx_files, read_images
 from verify_rates.problems._data.purpose import Purpose
 from verify_rates.problems._data.repeated_rows import of_repeated_keys, of_repeated_rows
+from verify_rates.problems._data.scales import measure_size, of_other_scale
 from verify_rates.problems._data.shards import SHARDS, describe_split, read_split, shard
+from verify_rates.problems._idle_options import warn_of_idle
 from verify_rates.problems._torch.batch_formats import inputs_and_targets
 from verify_rates.problems._torch.data import Samples, without_subsets
 from verify_rates.problems._torch.nested_tensors import is_array, mapped, tensors_in
@@ -46,6 +48,12 @@ class Split(NamedTuple):
 
     def applies_to(self, clients: object) -> bool:
         return _is_path(clients) or any(one is not None for one in (self.n, self.shards, self.pieces, self.similarity))
+
+    def warn_of_idle_options(self) -> None:
+        shards, pieces, similarity = read_split(self.shards, self.pieces, self.similarity)
+        is_typed = {"alpha": self.alpha != 1, "pieces": pieces is not None, "similarity": similarity is not None}
+        typed = [name for name in is_typed if is_typed[name]]
+        warn_of_idle("torch_problem", self._asdict() | {"shards": shards}, typed)
 
 
 def deal(given: object, split: Split, collate: Collate | None) -> tuple[list[Source], str]:
@@ -181,6 +189,21 @@ def warn_of_repeated_rows(clients: Sequence[Samples], held_out: Samples) -> None
         doubts = of_repeated_rows(training, test)
     for sentence in doubts:
         warn(f"{sentence}.")
+
+
+def warn_of_other_scale(clients: Sequence[Samples], held_out: Samples) -> None:
+    """It compares the first input of data that are given as tensors."""
+    for sentence in of_other_scale(_measure_inputs(clients), _measure_inputs([held_out])):
+        warn(f"{sentence}.")
+
+
+def _measure_inputs(sets: Sequence[Samples]) -> float:
+    if any(samples.columns is None for samples in sets):
+        return math.nan
+    inputs = [tensors_in(inputs_and_targets(samples.name, samples.columns)[0]) for samples in sets]
+    if not all(own and _is_in_numpy(own[0]) for own in inputs):
+        return math.nan
+    return measure_size([_as_matrix(own[0]) for own in inputs]) / (WHITE if sets[0].has_pixels else 1)
 
 
 def _is_in_numpy(column: torch.Tensor) -> bool:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import gzip
+import re
 import tracemalloc
+import warnings
 
 import numpy as np
 import pytest
 
 import verify_rates as vr
+from verify_rates._tuning.question.problems import _build_problem
 from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._data.datasets import get_data
@@ -167,7 +170,36 @@ def test_an_experiment_varies_the_options_of_a_split():
         vr.Experiment("gd", "softmax(shards=label, pieces=3)")
 
 
+def test_a_plain_run_and_a_comparison_name_an_idle_option():
+    with pytest.warns(UserWarning, match="alpha of logistic has no effect without shards=dirichlet"):
+        vr.simulate("gd(lr=0.1)", "logistic(alpha=0.1)", steps=1, measures="loss")
+    with pytest.warns(UserWarning, match="similarity of logistic has no effect without shards=similarity"):
+        _build_problem("logistic(shards=pathological, similarity=10%)", None, None, None)
+
+
+def test_pixels_that_are_divided_in_only_one_set_get_a_warning(tmp_path, caplog):
+    get_problem("softmax", data=write(tmp_path), held_out=(ROWS[TEST], LABELS[TEST]))
+    assert not caplog.text
+    get_problem("softmax", data=tmp_path, held_out=(IMAGES[TEST], LABELS[TEST]))
+    assert re.search(r"inputs are about 2\d\d times larger", caplog.text)
+    get_problem("softmax", data=(IMAGES[TRAINING], LABELS[TRAINING]), held_out=tmp_path)
+    assert re.search(r"inputs are about 2\d\d times smaller", caplog.text)
+
+
 # --- PyTorch ---
+
+
+@pytest.mark.slow
+def test_a_pytorch_problem_names_an_idle_option_and_undivided_pixels(tmp_path, caplog):
+    torch = pytest.importorskip("torch")
+    task = torch.nn.Linear(12, 4), torch.nn.CrossEntropyLoss(), write(tmp_path)
+    X, y = torch.tensor(ROWS[TEST]).float(), torch.tensor(LABELS[TEST]).long()
+    with pytest.warns(UserWarning, match="alpha of torch_problem has no effect without shards=dirichlet"):
+        vr.torch_problem(*task, held_out=(X, y), alpha=0.1)
+    assert not caplog.text
+    with warnings.catch_warnings(action="error", category=UserWarning):
+        vr.torch_problem(*task, held_out=(255 * X, y), similarity="10%")
+    assert re.search(r"inputs are about 2\d\d times larger", caplog.text)
 
 
 @pytest.mark.slow

@@ -34,6 +34,7 @@ with later():
     from verify_rates._arguments.ignored_arguments import warn_of_constants, warn_of_parts_of_a_run
     from verify_rates.problems import get_problem
     from verify_rates.problems._edits import as_edited
+    from verify_rates.problems._idle_options import warn_of_idle_options
     from verify_rates.problems._known_constants import global_constants
     from verify_rates.solvers._models import compressors_on
     from verify_rates.solvers._tensors import shapes_of
@@ -530,6 +531,7 @@ def on_a_problem(given: dict[str, Any]) -> dict[str, Any]:
         given["problem"] = "logistic" if "data" in options else "quadratic"
     if isinstance(given["problem"], (str, Mapping)) or options:
         given["problem"] = get_problem(given.get("problem"), **options)
+        warn_of_idle_options(given["problem"])
     else:
         given["problem"] = as_edited(given["problem"])
     if letters:  # in an experiment on this problem, L and mu go on meaning those of the class

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
 from verify_rates._support.ignored_warning import warn_of_ignored
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found
 from verify_rates.problems import get_problem, problems
+from verify_rates.problems._idle_options import family_of, find_idle, warn_of_idle_options
 from verify_rates.problems._sums.problem import OPTIONS as OF_A_SUM
 from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems.base import Family
@@ -20,13 +21,6 @@ with later():
     from verify_rates.problems._data.sharded_problem import Sharded
 
 PREFIX = "problem."  # as in problem.alpha, where the method has an alpha too
-# These names mean the problem's options only beside the one that gives them an effect.  Methods use some of them too.
-NEEDED_BY = {
-    "alpha": ("shards", "dirichlet"),
-    "pieces": ("shards", "pathological"),
-    "similarity": ("shards", "similarity"),
-    "p": ("noise", "two_point"),
-}
 Options = Mapping[str, object]
 
 
@@ -41,7 +35,7 @@ def read_problem(problem: str | Oracle | None, workers: int | None, data: object
         problem = own
     if isinstance(problem, str) or not hasattr(problem, "grads") or data is not None:
         made = get_problem(problem, **options)
-        warn_of_idle_options(made, _unusual_options(made))
+        warn_of_idle_options(made)
         return made
     # To check an object would compute its constants, which a plain run may not need.
     return problem if workers in (None, problem.n) else with_options(problem, {"n": workers})
@@ -49,7 +43,7 @@ def read_problem(problem: str | Oracle | None, workers: int | None, data: object
 
 def option_names(problem: Oracle, changes: Options) -> set[str]:
     """Return the options that need no prefix beside these changes."""
-    family = _family_of(problem)
+    family = family_of(problem)
     values = {} if family is None else family._options()
     names = {"data", "batch", *values, *(OF_A_SUM if isinstance(problem, Sum) else ())} - {"n", "seed", "sha256"}
     return names - idle_options(problem, changes).keys()
@@ -57,26 +51,10 @@ def option_names(problem: Oracle, changes: Options) -> set[str]:
 
 def idle_options(problem: Oracle, changes: Options | None = None) -> dict[str, str]:
     """Return the options that have no effect after these changes, each with what it needs, as "shards=dirichlet"."""
-    family = _family_of(problem)
+    family = family_of(problem)
     values = {} if family is None else family._options()
-    changed = {**values, **{name.removeprefix(PREFIX): value for name, value in (changes or {}).items()}}
-    return {
-        name: f"{other}={needed}"
-        for name, (other, needed) in NEEDED_BY.items()
-        if {name, other} <= values.keys() and changed.get(other) != needed
-    }
-
-
-def warn_of_idle_options(problem: Oracle, typed: Collection[str]) -> None:
-    for name, condition in idle_options(problem).items():
-        if name in typed:
-            warn_of_ignored(f"the option {name} of {problem.name} has no effect without {condition}")
-
-
-def _unusual_options(problem: Oracle) -> list[str]:
-    """Return those of ``NEEDED_BY`` that are not at their defaults."""
-    family = _family_of(problem)
-    return [name for name in NEEDED_BY if getattr(family, name, None) != getattr(type(family), name, None)]
+    changed = {name.removeprefix(PREFIX): value for name, value in (changes or {}).items()}
+    return find_idle({name: changed.get(name, value) for name, value in values.items()})
 
 
 def with_options(problem: Oracle, changes: Options) -> Oracle:
@@ -114,7 +92,7 @@ def in_place_of(earlier: Oracle, given: object, changes: Options) -> Oracle:
         name, _, named = split_spec(str(given), "problem")
         kind, written = found(name, problems(), "problem"), set(named)
     kept = _kept_data(earlier, kind) if isinstance(kind, str) and "data" not in {*written, *changes} else {}
-    old, new = _family_of(earlier), problems().get(kind) if isinstance(kind, str) else None
+    old, new = family_of(earlier), problems().get(kind) if isinstance(kind, str) else None
     if "data" in changes and isinstance(old, Sharded):
         kept = old._reading
     if isinstance(old, Sharded) and isinstance(new, type) and issubclass(new, Sharded):
@@ -135,14 +113,8 @@ def letters_of(problem: Oracle) -> Mapping[str, float]:
     return getattr(problem, "_letters_of_class", {})
 
 
-def _family_of(problem: Oracle) -> Family | None:
-    """Return the built-in problem that holds the samples and the noise; in a sum, that is the first term."""
-    base = problem.base if isinstance(problem, Sum) else problem
-    return base if isinstance(base, Family) else None
-
-
 def _has_default_workers(problem: Oracle) -> bool:
-    family = _family_of(problem)
+    family = family_of(problem)
     return family is not None and family._given_options()["n"] is None
 
 
@@ -155,7 +127,7 @@ def _data_options(problem: Family) -> dict[str, object]:
 
 def _kept_data(earlier: Oracle, kind: str) -> dict[str, object]:
     """Return the options that give a problem of this kind the earlier data."""
-    old, new = _family_of(earlier), problems().get(kind)
+    old, new = family_of(earlier), problems().get(kind)
     data = getattr(old, "data", None)
     if old is None or data is None:
         return {}

@@ -30,7 +30,6 @@ from verify_rates._experiment.problem_changes import (
     in_place_of,
     option_names,
     read_problem,
-    warn_of_idle_options,
     with_options,
 )
 from verify_rates._support import views
@@ -38,6 +37,7 @@ from verify_rates._support.ignored_warning import warn_of_ignored
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, whole
 from verify_rates.problems._gradient_accumulation import accumulated, batches_of_full_pass, is_noisy, with_full_passes
+from verify_rates.problems._idle_options import warn_of_idle_options
 from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.preparation import Delays, Measures
 from verify_rates.solvers._hyper.learning_rate import with_gamma

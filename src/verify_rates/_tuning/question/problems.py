@@ -21,6 +21,7 @@ from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import Dataset, read_data
 from verify_rates.problems._default_tasks import TARGETS, default_tasks
+from verify_rates.problems._idle_options import warn_of_idle_options
 from verify_rates.problems.families.language import Language
 from verify_rates.solvers._losses import as_error, has_held_out, prefers_held_out, require_error, rises
 from verify_rates.solvers._specs import option, split_spec
@@ -146,6 +147,8 @@ def _build_problem(spec: str | Oracle, data: object, workers: int | None, weight
         if "n" not in named and isinstance(family, type) and not has_own_workers:
             options["n"] = WORKERS
     problem = get_problem(spec, **options)
+    if isinstance(spec, str):
+        warn_of_idle_options(problem)
     if hasattr(problem, "terms"):
         raise UsageError("compare takes one smooth function for each worker, and no sum of terms.")
     return problem
