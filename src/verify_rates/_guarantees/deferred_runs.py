@@ -44,11 +44,11 @@ class DeferredGuarantees(Guarantees):
         return self._complete(self._trials)
 
     @property
-    def _answers(self) -> dict[str, Guarantee]:  # type: ignore[override]
+    def _answers(self) -> dict[str, Guarantee]:
         return self._whole._answers
 
     @property
-    def _shown(self) -> dict[str, Guarantee]:  # type: ignore[override]
+    def _shown(self) -> dict[str, Guarantee]:
         return self._whole._shown
 
     @property
