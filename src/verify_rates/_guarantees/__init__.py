@@ -12,4 +12,5 @@ _CAPTIONS = {"Guarantees": "sweep.caption.write_caption"}
 _TABLES = {"Guarantees": "sweep.latex.typeset_settings"}
 _DETAILS = {"Guarantees": "sweep.text.describe_in_detail"}
 _TEXTS = {"Guarantee": "report.describe_in_full", "Guarantees": "sweep.text.describe_settings"}
+_BRIEFS = {"Guarantee": "report.describe_briefly"}
 _CELLS = {"Guarantee": "report.cell_of_run", "Guarantees": "sweep.text.cell_of_settings"}

@@ -133,7 +133,7 @@ def _on_spread(timing: Timing) -> Iterator[str]:
         yield f"Over {seeds} seeds, the simulated time has the 95 % interval {steps}."
 
 
-def describe_briefly(answer: Guarantee, *, awaits_tuning: bool) -> str:
+def describe_briefly(answer: Guarantee, awaits_tuning: bool) -> str:
     """Say in one line what is known of a setting while others still run.  Its untuned runs may be of no interest."""
     clauses, leading = [], answer._leading
     if not awaits_tuning:
