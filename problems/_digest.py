@@ -42,7 +42,7 @@ def probe_problem(problem: Oracle) -> list[object]:
     """Return numbers that show a change in place of an array that the problem has made from its options."""
     generator, constants = np.random.default_rng(0), global_constants(problem)
     gradients = problem.grads(generator.standard_normal(problem.d), generator.spawn(problem.n))
-    return [constants.L, constants.L_max, constants.mu, constants.mu_min, gradients]
+    return [constants.L, constants.L_max, constants.mu, constants.mu_min, gradients.sum(axis=0), gradients.sum(axis=1)]
 
 
 def _parts(problem: object) -> Iterator[object]:

@@ -28,6 +28,8 @@ def blocks_for(A: np.ndarray, columns: int) -> list[slice]:
 
 def times(A: np.ndarray, X: np.ndarray) -> np.ndarray:
     """Return ``A @ X``."""
+    if not X.any():  # the usual start, at which many parts ask for the value and the gradient
+        return np.zeros((len(A), X.shape[1]))
     return np.concatenate([A[rows] @ X for rows in blocks_for(A, X.shape[1])])
 
 
