@@ -6,13 +6,16 @@ take the task and the cost of a step from a trial of one step.  Everything else 
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
+from typing import cast
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import first_step, setup_of
-from verify_rates._guarantees.choices import has_loose_gap
+from verify_rates._experiment.times import steps_per_round
+from verify_rates._guarantees.choices import SEEDS, has_loose_gap
 from verify_rates._guarantees.curves import without_proof
 from verify_rates._guarantees.defaults import remark_on_defaults
 from verify_rates._guarantees.result import Guarantee, Guarantees
@@ -21,12 +24,25 @@ from verify_rates._tuning.tuned_runs import TunedRuns
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers.methods._remarks import Remark
 
+RECORDS = 10  # of a tuned run for a last value
+
 
 def make_trial(asked: Experiment, trial: History) -> Guarantee:
     """Return the first step in place of the untuned runs, with the measure that they would record."""
     if asked.measure is None and has_loose_gap(trial):
         trial = first_step(replace(asked, measure="grad_norm")._with_choices(asked._chosen | {"measure"}))
     return replace(without_proof(trial), _on_defaults=tuple(remark_on_defaults(asked, setup_of(trial))))
+
+
+def plan_last_runs(answer: Guarantee, asked: Experiment) -> Experiment:
+    """Return the experiment that runs the tuned values for the given steps, on seeds that have not chosen them."""
+    assert answer._tuning is not None and asked.steps is not None
+    experiment = answer._tuning.best_experiment(answer.experiment)
+    seeds = min(cast(int, experiment.seeds), SEEDS) if asked.seeds is None else experiment.seeds
+    measure = experiment.measure if asked.measure is None else asked.measure
+    period = steps_per_round(setup_of(answer.history)) if asked.sampled else 1  # within a round, all would compute
+    every = period * math.ceil(asked.steps / period / RECORDS)
+    return replace(experiment, steps=asked.steps, every=every, seeds=seeds, measure=measure)
 
 
 class DeferredGuarantees(Guarantees):

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import cast
 
 import numpy as np
@@ -12,8 +11,7 @@ from scipy import special
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import is_random, run, setup_of
-from verify_rates._experiment.times import steps_per_round
-from verify_rates._guarantees.choices import SEEDS
+from verify_rates._guarantees.deferred_runs import plan_last_runs
 from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.sweep.record import LastValue, Tuned
 from verify_rates.solvers._engine.history import History
@@ -23,7 +21,6 @@ from verify_rates.solvers._losses import as_error, rises
 # Errors are skewed, so few seeds tend to miss the large ones.  An interval allows for the skewness of an exponential
 # law on that side, by the first term of the Cornish-Fisher expansion of Student's statistic at the normal quantile.
 SKEWNESS, NORMAL_QUANTILE = 2, 1.96
-RECORDS = 10  # of a tuned run
 
 
 def find_last_values(answer: Guarantee, asked: Experiment, tuned: Tuned | None) -> Mapping[str, LastValue]:
@@ -36,17 +33,6 @@ def find_last_values(answer: Guarantee, asked: Experiment, tuned: Tuned | None) 
     if "last values" not in answer._memory:  # it serves all networks
         answer._memory["last values"] = _summarise(_run_tuned(answer, asked), is_untuned=False)
     return cast(Mapping[str, LastValue], answer._memory["last values"])
-
-
-def plan_last_runs(answer: Guarantee, asked: Experiment) -> Experiment:
-    """Return the experiment that runs the tuned values for the given steps, on seeds that have not chosen them."""
-    assert answer._tuning is not None and asked.steps is not None
-    experiment = answer._tuning.best_experiment(answer.experiment)
-    seeds = min(cast(int, experiment.seeds), SEEDS) if asked.seeds is None else experiment.seeds
-    measure = experiment.measure if asked.measure is None else asked.measure
-    period = steps_per_round(setup_of(answer.history)) if asked.sampled else 1  # within a round, all would compute
-    every = period * math.ceil(asked.steps / period / RECORDS)
-    return replace(experiment, steps=asked.steps, every=every, seeds=seeds, measure=measure)
 
 
 @keeping_runs()
