@@ -21,9 +21,9 @@ def test_it_finds_the_examples_of_the_readme():
         command.split()[1] for command in check_release.COMMAND.findall(check_release.README + check_release.GUIDE)
     }
     assert {"new", "simulate", "check", "plan"} <= commands
-    _, on_the_template = check_release.PROGRAM.findall(check_release.GUIDE)
+    _, on_the_template, *_ = check_release.PROGRAM.findall(check_release.GUIDE)
     assert "vr.compare(" in on_the_template and "vr.rate(" in on_the_template
-    _, with_a_rate, _, with_a_lemma = check_release.PROGRAM.findall(check_release.README + check_release.LEMMA)
+    _, with_a_rate, with_a_lemma = check_release.PROGRAM.findall(check_release.README + check_release.LEMMA)
     assert "formula()" in with_a_rate and "@vr.theorem" in with_a_lemma
 
 
@@ -41,7 +41,7 @@ def test_on_an_index_the_links_and_the_picture_lead_to_the_tagged_files():
 def test_without_an_address_an_index_names_the_files():
     page = index_page(check_release.README + "[elsewhere](https://example.org)", None, "1.0.0")
     assert targets(page) == ["https://example.org"]
-    assert "`docs/guides/compare.md`" in page and re.search(r"`docs/figures/\S+\.png`", page)
+    assert "`docs/guides/tutorial.md`" in page and re.search(r"`docs/figures/\S+\.png`", page)
     assert check_release.PROGRAM.findall(page) == check_release.PROGRAM.findall(check_release.README)
 
 
