@@ -99,6 +99,8 @@ def test_a_wrong_constant_leaves_no_proved_cost_in_any_output(monkeypatch, tmp_p
     assert "L = 0.666667" in str(answers) and "whose bound" not in answers.details()
     rows = answers.to_csv(tmp_path / "rows.csv").read_text()
     assert "contradicted" in rows and "contradicted" in answers.caption(x="latency")
+    for caption in (answers.caption(x="latency"), answers.caption(of="plot_errors")):
+        assert "L = 0.666667" in caption and "bound was found" not in caption
 
     command = "guarantee gd(lr=0.5) --problem quadratic(d=3,mu=0.3,seed=11) --steps 20"
     done = CliRunner().invoke(main, command.split())
