@@ -30,3 +30,15 @@ def up(x: float, roundings: int = 1) -> float:
 def down(x: float, roundings: int = 1) -> float:
     """The mirror of :func:`up`."""
     return -up(-x, roundings)
+
+
+def size_of_terms(L: float, value: float) -> float:
+    """Estimate the terms of a gradient, whose rounding errors stay where they cancel; 0 if a number is unknown.
+
+    A nonnegative, L-smooth loss l has ``||grad l||^2 <= 2 L l``.
+
+    >>> size_of_terms(2.0, 9.0), size_of_terms(math.inf, 9.0)
+    (6.0, 0.0)
+    """
+    size = math.sqrt(abs(2 * L * value))
+    return size if math.isfinite(size) else 0.0

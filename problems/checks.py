@@ -26,6 +26,7 @@ from verify_rates.errors import UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._finite_differences import measure_slope
 from verify_rates.problems._known_constants import unknown
+from verify_rates.problems._rounding import size_of_terms
 from verify_rates.problems._subgradients import (
     NEAR,
     find_long_subgradients,
@@ -191,7 +192,8 @@ def _rtol_of(problem: Oracle) -> float:
 def _rounding_of_gradients(problem: Oracle, x: np.ndarray) -> float:
     L = problem.constants.L_max
     of_point = L * float(np.linalg.norm(x)) if math.isfinite(L) else 0.0  # it stays where the gradients vanish
-    return _precision_of(problem).rtol * (float(np.linalg.norm(problem.grads(x))) + of_point)
+    of_terms = size_of_terms(L, problem.value(x))
+    return _precision_of(problem).rtol * (float(np.linalg.norm(problem.grads(x))) + of_point + of_terms)
 
 
 def _rounding_of_squares(problem: Oracle, x: np.ndarray) -> float:

@@ -122,7 +122,7 @@ def _rows(survey: Survey, is_pooled: bool, gradients: np.ndarray) -> np.ndarray:
 
 
 def _gradients_after(survey: Survey, x: np.ndarray, moves: np.ndarray) -> np.ndarray:
-    return np.asarray(survey.problem.grads(x + (moves[0] if len(moves) == 1 else moves)), float)
+    return survey.compute_gradients(x + (moves[0] if len(moves) == 1 else moves))
 
 
 def _search(survey: Survey, is_pooled: bool, x: np.ndarray, steps: int) -> Range:

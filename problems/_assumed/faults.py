@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import math
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
@@ -27,10 +26,10 @@ def find_fault(problem: Oracle, x0: np.ndarray, assumed: Assumed) -> str:
     survey = survey_of(problem, x0)
     if assumed.expected_smoothness is not None:  # it is derived from that variance
         assumed = assumed._replace(sigma2_star=problem.constants.sigma2_star)
-    measured = (curvature.find_faults, minimum.find_faults, _of_gradients, noise.find_faults)
-    with suppress(Unsupported, UsageError):  # a user's function need not be defined at every point
-        for fault in itertools.chain.from_iterable(find(survey, assumed) for find in measured):
-            return fault
+    for find in (curvature.find_faults, minimum.find_faults, _of_gradients, noise.find_faults):
+        with suppress(Unsupported, UsageError):  # a user's function need not be defined at every point
+            for fault in find(survey, assumed):
+                return fault
     return next(declared.find_faults(survey, assumed), "")
 
 

@@ -110,8 +110,8 @@ def spread_of(survey: Survey, x: np.ndarray) -> float:
 
 
 def _descend(survey: Survey, y: np.ndarray) -> np.ndarray:
-    problem = survey.problem
+    def gradient(x: np.ndarray) -> np.ndarray:
+        return weighted_mean(survey.problem, survey.compute_gradients(x))
+
     options = {"maxfun": SEARCHES * survey.passes, "ftol": 0, "gtol": 0}
-    return minimize(
-        problem.value, y, jac=lambda x: weighted_mean(problem, problem.grads(x)), method="L-BFGS-B", options=options
-    ).x
+    return minimize(survey.compute_value, y, jac=gradient, method="L-BFGS-B", options=options).x

@@ -63,7 +63,7 @@ class _Draws:
     def first(self, count: int) -> np.ndarray:
         problem, exact = self._survey.problem, self._survey.gradients(self._x)
         while len(self._rows) < count:
-            noises = problem.grads(self._x.copy(), self._generators) - exact
+            noises = self._survey.compute_gradients(self._x, self._generators) - exact
             of_mean = weighted_mean(problem, noises)
             self._rows.append(np.append(np.einsum("ij,ij->i", noises, noises), of_mean @ of_mean))
         return np.array(self._rows[:count])

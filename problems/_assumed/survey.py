@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Hashable
+from contextlib import suppress
 from functools import cached_property
 from typing import TypeVar, cast
 
@@ -14,8 +15,12 @@ import numpy as np
 
 from verify_rates._support.calls import until_next_call
 from verify_rates._support.lazy_imports import later
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.problems._rounding import size_of_terms
 from verify_rates.problems.base import Family
+from verify_rates.solvers._user_errors import called, is_own
 from verify_rates.solvers._worker_weights import weighted_mean
+from verify_rates.solvers.compressors._precision import BFLOAT16
 from verify_rates.solvers.oracle import Oracle
 
 with later():
@@ -53,7 +58,7 @@ class Survey:
         self.problem, self.x0, self.constants = problem, x0, problem.constants
         self.first = getattr(problem, "base", None) or problem
         self.is_sum = hasattr(problem, "terms")
-        self.is_built_in = isinstance(self.first, Family)
+        self.is_built_in = isinstance(self.first, Family) and not is_own(self.first)
         self._measured: dict[Hashable, object] = {}
 
     def once(self, key: Hashable, measure: Callable[[], Value]) -> Value:
@@ -61,19 +66,33 @@ class Survey:
             self._measured[key] = measure()
         return cast(Value, self._measured[key])
 
+    def _call(self, function: Callable[..., Value], *arguments: object) -> Value:
+        """Whatever a user's function raises becomes a UsageError."""
+        return function(*arguments) if self.is_built_in else called(self.problem.name, function, *arguments)
+
+    def compute_gradients(self, x: np.ndarray, generators: list[np.random.Generator] | None = None) -> np.ndarray:
+        """Return the gradients, (n, d), at a shared point or at each worker's own.  With generators they are noisy."""
+        arguments = [x.copy()] if generators is None else [x.copy(), generators]
+        return np.array(self._call(self.problem.grads, *arguments), float)
+
+    def compute_value(self, x: np.ndarray) -> float:
+        return float(self._call(self.problem.value, x.copy()))
+
     def gradients(self, x: np.ndarray) -> np.ndarray:
         """Return the exact gradients, (n, d), at a shared point.  They are remembered."""
-        return self.once(("gradients", x.tobytes()), lambda: np.array(self.problem.grads(x.copy()), float))
+        return self.once(("gradients", x.tobytes()), lambda: self.compute_gradients(x))
 
     def mean_gradient(self, x: np.ndarray) -> np.ndarray:
         return weighted_mean(self.problem, self.gradients(x))
 
     def value(self, x: np.ndarray) -> float:
-        return self.once(("value", x.tobytes()), lambda: float(self.problem.value(x.copy())))
+        return self.once(("value", x.tobytes()), lambda: self.compute_value(x))
 
     @cached_property
     def rtol(self) -> float:
-        return BUILT_IN_RTOL if self.is_built_in else _rtol_of(self.problem)
+        with suppress(Unsupported, UsageError):
+            return BUILT_IN_RTOL if self.is_built_in else self._call(_rtol_of, self.problem)
+        return BFLOAT16.rtol  # the format is unknown, so allow for the coarsest
 
     @cached_property
     def slope(self) -> float:
@@ -82,17 +101,23 @@ class Survey:
 
     def rounding(self, x: np.ndarray, gradients: np.ndarray) -> float:
         """Bound the error of any of these gradients.  That of their point stays where they vanish."""
-        return self.rtol * (_longest(gradients) + self._first_gradient + self.slope * _longest(x))
+        return self.rtol * (_longest(gradients) + self._first_gradient + self._first_terms + self.slope * _longest(x))
 
     @cached_property
     def _first_gradient(self) -> float:
         return _longest(self.gradients(self.x0))
 
     @cached_property
+    def _first_terms(self) -> float:
+        with suppress(Unsupported, UsageError):  # an operator has no value
+            return size_of_terms(self.slope, self.value(self.x0))
+        return 0.0
+
+    @cached_property
     def passes(self) -> int:
         """The exact gradients that one search may take."""
         n, d = self.problem.n, self.problem.d
-        samples = getattr(self.first, "A", None)
+        samples = getattr(self.first, "A", None) if self.is_built_in else None
         entries = n * d * d if samples is None else samples.size * max(1, d / samples.shape[1] / SCORES_AT_ONCE)
         return int(np.clip(WORK / (entries + VECTOR_PASSES * n * d), FEWEST_PASSES, MOST_PASSES))
 
@@ -106,8 +131,9 @@ class Survey:
 
     @cached_property
     def step(self) -> float:
-        """The length of a gradient step from the start."""
-        return self._first_gradient / self.slope if self._first_gradient and self.slope else 1.0
+        """The length of a gradient step from the start, unless that gradient is mere rounding."""
+        has_gradient = self._first_gradient > self.rtol * self._first_terms
+        return self._first_gradient / self.slope if has_gradient and self.slope else 1.0
 
     @cached_property
     def points(self) -> dict[str, np.ndarray]:

@@ -13,6 +13,7 @@ from verify_rates.problems._assumed import noise, survey
 from verify_rates.problems._assumed.faults import find_fault, find_fault_of_letters
 from verify_rates.problems._assumed.record import Assumed
 from verify_rates.problems._assumed.survey import survey_of
+from verify_rates.solvers.oracle import Constants
 
 OFF = 1.5
 QUADRATIC = "quadratic(n=3, d=20, L=5, mu=0.01, zeta2_star=2, sigma2=0.3)"
@@ -185,3 +186,63 @@ def test_on_large_data_a_few_samples_show_the_steepest_direction(name, constant,
     assert fault_of(problem, per_worker) == ""
     wrong = declaring(problem, **{constant: getattr(problem.constants, constant) / OFF})
     assert "two gradients" in fault_of(wrong, per_worker)
+
+
+@pytest.mark.parametrize("family", ["ridge", "svm"])
+def test_a_first_gradient_that_is_mere_rounding_accuses_nothing_and_hides_nothing(family):
+    """No linear model fits these labels better than 0 does, so the terms of the first gradient cancel."""
+    half = np.random.default_rng(0).normal(size=(60, 6))
+    samples = np.r_[half, -half]
+    problem = vr.get_problem(family, data=(samples, np.sign(samples[:, 0] * samples[:, 1])), n=1, lam=0.1)
+    assert fault_of(problem) == ""
+    assert "assumes L = " in fault_of(declaring(problem, L_max=problem.constants.L_max / OFF))
+
+
+def test_single_precision_may_lose_a_weak_signal_beside_large_residuals():
+    rng = np.random.default_rng(0)
+    A, noise = rng.normal(size=(120, 6)).astype(np.float32), rng.normal(size=120)
+    exact = A.astype(float)
+    y = (noise - exact @ np.linalg.lstsq(exact, noise)[0] + exact @ np.full(6, 1e-5)).astype(np.float32)
+    best, curvatures = np.linalg.lstsq(exact, y.astype(float))[0], np.linalg.eigvalsh(exact.T @ exact / len(y))
+
+    def value(x):
+        return float(np.mean((exact @ x - y) ** 2) / 2)
+
+    def grads(points):
+        return (points.astype(np.float32) @ A.T - y) @ A / len(y)
+
+    constants = {"L": curvatures[-1], "mu": curvatures[0], "x_star": best, "f_star": value(best)}
+    assert fault_of(vr.make_problem("weak_signal", 1, 6, value, grads, constants)) == ""
+
+
+class Bowl:
+    """A user's own class, which has its own use for the name A, and may be undefined beyond a radius."""
+
+    name, n, d, stochastic, start = "bowl", 2, 3, False, np.ones(3)
+    constants = Constants(
+        L=1, L_max=1, mu=1, mu_min=1, sigma2_star=0, sigma2_sup=0, zeta2_star=0, zeta2_sup=0,
+        f_star=(0, 0), x_star=np.zeros(3), convex=True,
+    )  # fmt: skip
+
+    def __init__(self, A=None, is_defined=lambda x: True):
+        self.A, self.is_defined = A, is_defined
+
+    def value(self, x):
+        return float(x @ x / 2)
+
+    def grads(self, x, gens=None):
+        if not self.is_defined(x):
+            raise ValueError("outside the domain")
+        return np.broadcast_to(x, (self.n, self.d))
+
+
+@pytest.mark.parametrize("A", [[np.eye(3)], np.ones(3), "a name"])
+def test_the_attributes_of_an_own_class_are_not_taken_for_samples(A):
+    assert fault_of(Bowl(A)) == ""
+    assert "two gradients" in find_fault(Bowl(A), Bowl.start, Assumed(L=1 / OFF))
+
+
+def test_an_own_class_that_raises_near_its_minimiser_keeps_the_other_tests():
+    problem = Bowl(is_defined=lambda x: not 0 < np.abs(x).max() < 0.1)
+    assert fault_of(problem) == ""
+    assert "from the start to x*" in find_fault(problem, problem.start, Assumed(L=1, mu=1, D=3 / OFF))
