@@ -431,7 +431,9 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
             raise Unsupported(f"held_out_accuracy: {problem.name} predicts no classes; measure a loss instead")
         if not has_held_out(problem):
             raise Unsupported(f"held_out_accuracy: {problem.name} has no held-out data; give it the option held_out")
-        return self._evaluated(cast(Classifier, problem)._held_out_accuracy, to_host(self.consensus(x)))
+        # After a round on the drawn rows, all workers share one model.  Their mean would cost a pass for each.
+        model = x[0] if distinct_rows(x) is not x else self.consensus(x)
+        return self._evaluated(cast(Classifier, problem)._held_out_accuracy, to_host(model))
 
     def _evaluated(self, function: Callable[[ndarray], float], model: ndarray) -> float:
         """The checks, the trial steps and the runs of one call all measure the start, by a pass over the data."""

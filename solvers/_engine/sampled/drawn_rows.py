@@ -33,6 +33,7 @@ from verify_rates.solvers._worker_weights import has_weights, weights_of
 from verify_rates.solvers.words import Kind
 
 _FEWEST_MAPPED = 2**22  # entries
+LONG_ROW = 2**15  # entries
 _ARITHMETIC = {"add": "add", "sub": "subtract", "mul": "multiply", "truediv": "divide"}  # and the library's names
 _MAKE_NEW_ROWS = frozenset({*_ARITHMETIC, "grad", "full_grad"})
 
@@ -244,12 +245,19 @@ class RoundOnDrawnRows:
         if not m:
             return next(one for one in rows if getattr(one, "ndim", 0) == 2)
         if op == "compress":
-            return cast(Callable[..., ndarray], w.compressor)(rows[0], self._gens(w.gens), self.xp)
+            return self._compress(rows[0])
         if op in COINS:
             chances = for_each_worker(cast(float, rows[0]), self.plan.n)
             heads = np.array([[w.gens[i].random() < chances[i]] for i in self.drawn])
             return self.xp.where(self.xp.asarray(heads), rows[1], rows[2])
         return self._call(op, rows)
+
+    def _compress(self, rows: ndarray) -> ndarray:
+        """A compressor makes many passes.  Long rows take them one by one, and so stay in the processor's cache."""
+        compressor, gens = cast(Callable[..., ndarray], self.w.compressor), self._gens(self.w.gens)
+        if self.plan.d < LONG_ROW or not isinstance(rows, ndarray):
+            return compressor(rows, gens, self.xp)
+        return np.concatenate([compressor(rows[i : i + 1], gens[i : i + 1], self.xp) for i in range(len(rows))])
 
     def _of_others(self, step: Step, node: Node, args: tuple[object, ...]) -> ndarray:
         if is_zero(step.path, node):

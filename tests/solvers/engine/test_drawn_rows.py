@@ -53,6 +53,24 @@ def assert_as_with_all_rows(method, problem, hyper, **options):
             np.testing.assert_array_equal(getattr(fast, part)[name], values, err_msg=f"{part} of {name}")
 
 
+@pytest.mark.parametrize("compressor", ["topk:9", "randk:9", "qsgd:4", "natural"])
+def test_long_rows_give_the_same_messages_one_by_one(compressor, fast_rounds, monkeypatch):
+    @vr.method(state=State, hyper=Hyper, start=("x", "y"))
+    def compressed_fedsgd(s, w, h, t):
+        y = s.y - h.gamma / h.p * vr.mean(w, vr.sample(w, vr.compress(w, vr.grad(w, s.x)), h.p))
+        return s._replace(x=vr.spread(w, y), y=y)
+
+    monkeypatch.setattr(drawn_rows, "LONG_ROW", 0)
+    assert_as_with_all_rows(compressed_fedsgd, network(), {}, compressor=compressor)
+    assert fast_rounds
+
+
+def test_the_accuracy_of_a_shared_model_is_that_of_all_rows(fast_rounds):
+    options = {"measures": "held_out_accuracy", "every": H}
+    assert_as_with_all_rows("fedavg", network(held_out=0.3), {"gamma": 0.5, "H": H, "p": SHARE}, **options)
+    assert fast_rounds
+
+
 # --- random steps ---
 
 
