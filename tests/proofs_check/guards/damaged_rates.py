@@ -45,6 +45,8 @@ STATEMENTS = Table(
         ("the fields of the format", {"format": "verify-rates theorem 1"}),
         ("exactly the fields", {"remark": ""}),
         ("name its hyper-parameters", {"about.hyper": []}),
+        ("rewritten names a method", {"about.rewritten": {"of": "dgc", "for": "signs"}}),
+        ("top-k or rand-k's share", {"about.rewritten": {"of": "ef21", "for": "rand-k", "share": "0"}}),
         ("'one matrix' is true", {"one matrix": False}),
         ("one matrix does not change", CHANGING | {"one matrix": True}),
         ("take must be one of", {"take": "best"}),
