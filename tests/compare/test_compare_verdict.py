@@ -25,9 +25,7 @@ from verify_rates._tuning.runs.runner import Runner
 from verify_rates._tuning.runs.step_size_search import (
     Ending,
     Start,
-    confirm_step_size,
-    measure_at_or_below,
-    search_step_size,
+    StepSizeSearch,
 )
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import FAMILIES
@@ -182,7 +180,7 @@ def test_a_run_that_passes_the_accuracy_before_its_workers_drift_apart_has_no_ti
     runner = Runner(get_method("cold"), "distance", "last", messages, options={"topology": "ring"})
     settings = {"eta": eta, "delta": 8 / 30}
     assert runner.run_to_accuracy(task, settings, 18.14, runner.eps(task), 40, fresh=False).steps < 20
-    assert measure_at_or_below(runner, task, settings, runner.eps(task), 18.14, 17).ending is ending
+    assert StepSizeSearch(runner, task, settings, runner.eps(task)).measure_at_or_below(18.14, 17).ending is ending
 
 
 @pytest.mark.slow
@@ -206,9 +204,10 @@ def test_a_run_that_passes_the_accuracy_before_its_delay_makes_it_diverge_has_no
     assert runner.run_to_accuracy(task, settings, 1.09, eps, 100, fresh=False).steps < 30
     assert runner.run_to_accuracy(task, settings, 1.09, eps, 100, fresh=True).diverged
     assert runner.run_to_accuracy(task, settings, 0.99, eps, 100, fresh=True).steps < 35
-    found = search_step_size(runner, task, settings, eps, Start(1.09, 30, is_close=True), 1000)
+    runs = StepSizeSearch(runner, task, settings, eps)
+    found = runs.search(Start(1.09, 30, is_close=True), 1000)
     assert found.gamma > 1
-    assert 0.9 < confirm_step_size(runner, task, settings, eps, found).gamma <= 1
+    assert 0.9 < runs.confirm(found).gamma <= 1
 
 
 @pytest.mark.slow
@@ -222,5 +221,5 @@ def test_a_slow_run_is_not_taken_for_one_that_diverges():
 def test_tuning_takes_no_step_at_which_the_workers_drift_apart():
     task = Task(get_problem("quadratic(n=8, zeta2_star=1)"), convex=True, target=1e-3)
     runner = Runner(get_method("d_psgd"), "distance", "last", options={"topology": "ring", "engine": "numpy"})
-    found = search_step_size(runner, task, {}, runner.eps(task), Start(1.0, 100, is_close=False), math.inf)
+    found = StepSizeSearch(runner, task, {}, runner.eps(task)).search(Start(1.0, 100, is_close=False), math.inf)
     assert found.gamma == pytest.approx(0.5)  # the ring is stable up to 2/3

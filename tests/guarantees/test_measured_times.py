@@ -12,9 +12,10 @@ from verify_rates._plots.comparison import compared, data_methods
 from verify_rates._tuning.one_experiment import tune_experiment
 from verify_rates._tuning.prediction import Predictor
 from verify_rates._tuning.question.task import Task
-from verify_rates._tuning.runs import curves, schedule_tuner
+from verify_rates._tuning.runs import curves
 from verify_rates._tuning.runs.coordinates import Coordinate
 from verify_rates._tuning.runs.runner import Convergence, Record, Run, Runner
+from verify_rates._tuning.runs.schedule_tuner import ScheduleSearch
 from verify_rates._tuning.runs.step_size_search import Ending, Tuned
 from verify_rates._tuning.tuned_runs import TuningQuestion
 from verify_rates.problems import get_problem
@@ -83,12 +84,12 @@ def test_a_quiet_time_is_not_measured_again():
 
 
 def test_a_schedule_whose_search_was_lucky_comes_down_until_it_arrives(monkeypatch):
-    def measure(runner, task, settings, eps, gamma, expected):
+    def measure(_, gamma, expected):
         steps = 20 / gamma if gamma < 0.3 else math.inf
         return Tuned(gamma, Convergence(steps, 0.1, False, [], None), 0, Ending.REACHED if gamma < 0.3 else Ending.CUT)
 
-    monkeypatch.setattr(schedule_tuner, "measure_step_size", measure)
-    assert schedule_tuner.measure_at_or_below(None, None, {}, 1.0, gamma=1.0, expected=30).gamma == 0.25
+    monkeypatch.setattr(ScheduleSearch, "measure", measure)
+    assert ScheduleSearch(None, None, {}, 1.0).measure_at_or_below(gamma=1.0, expected=30).gamma == 0.25
 
 
 # --- leaving the target ---

@@ -13,7 +13,7 @@ from verify_rates._tuning.question.entries import DELAY, Entry, read_entry
 from verify_rates._tuning.question.grid import Cell, Grid, as_axes
 from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.task import Task
-from verify_rates._tuning.runs.deco_controller import StaticDeco, convert_to
+from verify_rates._tuning.runs.deco_controller import StaticDeco
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import get_method
@@ -34,6 +34,6 @@ def choose_by_rule(grid: Grid, entry: Entry, task: Task, plan: Plan) -> tuple[Ce
         check_trace_options([with_rule], [task], plan)
     except UsageError:
         return None
-    entrant, batches = convert_to(StaticDeco, Entrant.of(with_rule, task, plan)), plan.batches[0]
+    entrant, batches = StaticDeco.converted_from(Entrant.of(with_rule, task, plan)), plan.batches[0]
     chosen = entrant.complete({BATCHES: batches})
     return {name: chosen[name] for name in grid.over}, entrant.choice_for_model(batches)

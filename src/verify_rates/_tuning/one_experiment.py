@@ -35,7 +35,7 @@ from verify_rates._tuning.runs.remarks import explain_shortfall, find_doubts
 from verify_rates._tuning.runs.runner import SEARCH_SEEDS
 from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.seed_counts import DEAR_MEASURING_SECONDS, MOST_SEEDS
-from verify_rates._tuning.runs.step_size_search import PATIENCE, Ending, Tuned, measure_step_size
+from verify_rates._tuning.runs.step_size_search import PATIENCE, Ending, Tuned
 from verify_rates._tuning.runs.tuner import Tuner
 from verify_rates._tuning.runs.value_tuner import ValueTuner
 from verify_rates._tuning.tuned_runs import Budget, TunedRuns, TuningQuestion
@@ -87,18 +87,13 @@ def _tune_last_value(question: TuningQuestion, budget: Budget) -> TunedRuns:
     ):
         return runs
     try:
-        timed = _time_within_budget(_make_entrant(question, question.measure), choice, gamma, budget.steps)
+        # The rows of a sweep have a cost to the usual target, also where the last value leads.
+        timed = _make_entrant(question, question.measure).runs_at(choice).measure(gamma, budget.steps / PATIENCE)
     except UsageError:  # that error may need constants which the problem lacks, while its last loss needs none
         return runs
     if timed.ending is not Ending.REACHED:
         return replace(runs, least_steps=budget.steps)
     return replace(runs, steps=timed.convergence.steps, interval=timed.convergence.interval)
-
-
-def _time_within_budget(entrant: Entrant, choice: Choice, gamma: float, steps: int) -> Tuned:
-    """The rows of a sweep have a cost to the usual target, also where the last value leads."""
-    runner, task = entrant.runner, entrant.task
-    return measure_step_size(runner, task, entrant.complete(choice), runner.eps(task), gamma, steps / PATIENCE)
 
 
 def _tune(question: TuningQuestion) -> TunedRuns:

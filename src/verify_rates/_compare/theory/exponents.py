@@ -27,7 +27,7 @@ from verify_rates._tuning.question.error_measures import MEASURES
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.curves import round_up_to_rounds
 from verify_rates._tuning.runs.runner import MAX_STEPS, Convergence, Runner
-from verify_rates._tuning.runs.step_size_search import confirm_step_size, guess_start, search_step_size
+from verify_rates._tuning.runs.step_size_search import StepSizeSearch, guess_start
 
 SLACK = 0.25  # by which two exponents may differ; in theorems they differ by 1/2 or more
 FAR_FACTOR = 64  # on a parameter, to take the bound far out
@@ -107,8 +107,8 @@ def measure_exponents(tester: BoundTester, convex: bool, drifts: bool) -> Iterat
 
 def run_at_best_step_size(runner: Runner, task: Task, settings: Settings, eps: float) -> Convergence:
     """Tune the step size without a prediction, and return what fresh seeds measure at it."""
-    found = search_step_size(runner, task, settings, eps, guess_start(runner, task, settings), MAX_STEPS)
-    return confirm_step_size(runner, task, settings, eps, found).convergence
+    runs = StepSizeSearch(runner, task, settings, eps)
+    return runs.confirm(runs.search(guess_start(runner, task, settings), MAX_STEPS)).convergence
 
 
 class _HardCase(NamedTuple):

@@ -27,7 +27,6 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
 from functools import cache, cached_property, partial
-from typing import TypeVar
 
 import numpy as np
 
@@ -40,7 +39,7 @@ from verify_rates._tuning.question.deco_options import Control
 from verify_rates._tuning.question.entries import DELAY
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import Record, Run, Runner
+from verify_rates._tuning.runs.runner import ROUNDING, Record, Run, Runner
 from verify_rates._tuning.runs.search_space import Known, SearchSpace, Steps
 from verify_rates.solvers._engine import arrays
 from verify_rates.solvers._engine.curves import Stop
@@ -55,18 +54,6 @@ DELTAS_PER_OCTAVE = 16  # the runs choose among these, down to the least delta o
 FINE_DECADES = 9  # of delta, in the rule's choice for the timed model
 SHORT_DELAY = 32  # steps; with a long delay there is no prediction
 FINER_FACTOR = 1.5  # the finer grid has this multiple of each power of 2
-ROUNDING = 1e-9  # relative, of the bits that fit into a step
-
-Kind = TypeVar("Kind", bound=Entrant)
-
-
-def convert_to(kind: type[Kind], entrant: Entrant) -> Kind:
-    """Return an entrant of this class with the same fields."""
-    return kind(*_field_values(entrant))
-
-
-def _field_values(entrant: object) -> tuple:
-    return tuple(getattr(entrant, member.name) for member in fields(Entrant))
 
 
 @cache
@@ -80,9 +67,6 @@ class StaticDeco(Entrant):
 
     Only the batch is left to tune.  A larger one makes a step longer, so the rule chooses anew for each batch.
     """
-
-    def __reduce__(self) -> tuple[type[Entrant], tuple[object, ...]]:
-        return type(self), _field_values(self)
 
     @property
     def mean_link(self) -> Link:
@@ -102,7 +86,7 @@ class StaticDeco(Entrant):
     @cached_property
     def without_rule(self) -> Entrant:
         """The same method as an ordinary entrant, with any fixed delay and delta."""
-        return convert_to(Entrant, self)
+        return Entrant.converted_from(self)
 
     def search_space(self, link: Link) -> SearchSpace:
         """Return the choices of the batch.  The delay and delta have placeholders, which ``complete`` replaces."""
@@ -326,9 +310,6 @@ class BestInHindsight(Entrant):
 
     DeCo's rule is not bound to powers of 2, so this rival gets values between them too.
     """
-
-    def __reduce__(self) -> tuple[type[Entrant], tuple[object, ...]]:
-        return type(self), _field_values(self)
 
     def search_space(self, link: Link) -> SearchSpace:
         usual = super().search_space(link)

@@ -12,8 +12,9 @@ computes and sends.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
+from typing import Self
 
 import numpy as np
 
@@ -34,11 +35,13 @@ from verify_rates._pricing.settings import (
 from verify_rates._pricing.trace_costs import TraceCosts
 from verify_rates._pricing.workload import STOCHASTIC_OPERATIONS, batches_of_gradient
 from verify_rates._tuning.question.entries import DELAY, Entry, choose_compressor, read_entry
-from verify_rates._tuning.question.plan import Plan
+from verify_rates._tuning.question.plan import CONSTANT, Plan
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.asynchronous_costs import AsynchronousCosts
 from verify_rates._tuning.runs.runner import MIN_FRESH_SEEDS, Runner
+from verify_rates._tuning.runs.schedule_tuner import ScheduleSearch
 from verify_rates._tuning.runs.search_space import SearchSpace
+from verify_rates._tuning.runs.step_size_search import StepSizeSearch
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._gradient_accumulation import is_noisy
 from verify_rates.solvers._caching.result_cache import Kept
@@ -79,7 +82,12 @@ class Entrant:
 
     def __reduce__(self) -> tuple[type[Entrant], tuple[object, ...]]:
         """Pickle the fields alone, so that another process gets none of the cached properties."""
-        return Entrant, (self.entry, self.task, self.plan, self.cache, self.messages, self.sgd_cache, self.link)
+        return type(self), tuple(getattr(self, member.name) for member in fields(Entrant))
+
+    @classmethod
+    def converted_from(cls, entrant: Entrant) -> Self:
+        """Return an entrant of this class with the same fields."""
+        return cls(*(getattr(entrant, member.name) for member in fields(Entrant)))
 
     def on_link(self, link: Link) -> Entrant:
         """Return the entrant whose runs hold on this network.  Only for an asynchronous method is it another one."""
@@ -123,6 +131,11 @@ class Entrant:
             fewest_seeds=MIN_FRESH_SEEDS if plan.most_seeds else plan.seeds,  # the user has given their number
             workers=self.costs.workers if isinstance(self.costs, AsynchronousCosts) else None,
         )
+
+    def runs_at(self, choice: Settings) -> StepSizeSearch:
+        """Return the runs of one choice to the target, which tune and measure its step size."""
+        kind = StepSizeSearch if self.plan.schedule == CONSTANT else ScheduleSearch
+        return kind(self.runner, self.task, self.complete(choice), self.runner.eps(self.task))
 
     def complete(self, choice: Settings) -> dict[str, float]:
         """Return the choice together with the hyper-parameters that the user and the method have fixed."""

@@ -22,10 +22,10 @@ from verify_rates._support.lazy_imports import later
 from verify_rates._support.line_search import climbed
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates._tuning.question.plan import CONSTANT
-from verify_rates._tuning.runs import schedule_tuner
 from verify_rates._tuning.runs.coordinates import DIGITS, Coordinate
 from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.runner import MAX_STABILITY_STEPS, Convergence, Runner
+from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.seed_counts import FEWEST_RECORDS, TRIAL_SECONDS
 from verify_rates._tuning.runs.step_size_search import (
     BETTER,
@@ -37,7 +37,6 @@ from verify_rates._tuning.runs.step_size_search import (
     Ending,
     Start,
     Tuned,
-    search_step_size,
     survey_step_sizes,
 )
 from verify_rates.solvers._engine.arrival import STAYS
@@ -139,26 +138,18 @@ class JointSearch:
 
     def _search_learning_rate(self, point: np.ndarray, start: Start) -> Found:
         """Go on with longer runs at the best values so far.  These mean nothing if no run has lowered the error."""
-        entrant = self._entrant
         choice, gamma = self._read(point)
         if self._score(point) > self._score_of_miss(UNMOVED):
             choice, gamma = self._choice, start.gamma
         longer = Start(gamma, 2 * self._horizon, is_close=False)
-        settings = entrant.complete(choice)
-        return Found(
-            choice, search_step_size(entrant.runner, entrant.task, settings, self._eps, longer, self._max_steps)
-        )
+        return Found(choice, self._entrant.runs_at(choice).search(longer, self._max_steps))
 
     def _search_with_schedule(self, start: Start) -> Found:
         """Lower the last error of a schedule of this length, and then find the shortest one at these values."""
         entrant = self._entrant
-        runs = schedule_tuner.Schedules(entrant.runner, entrant.task, entrant.complete(self._choice))
+        runs = Schedules(entrant.runner, entrant.task, entrant.complete(self._choice))
         choice, gamma = self.lower_last_error(entrant.runner, start.gamma, runs.round_up(start.steps))
-        start, settings = Start(gamma, start.steps, is_close=True), entrant.complete(choice)
-        tuned = schedule_tuner.search_step_size(
-            entrant.runner, entrant.task, settings, self._eps, start, self._max_steps
-        )
-        return Found(choice, tuned)
+        return Found(choice, entrant.runs_at(choice).search(Start(gamma, start.steps, is_close=True), self._max_steps))
 
     # --- moves ---
 
@@ -326,7 +317,7 @@ class JointSearch:
     def _try_to_end(self, point: Point) -> float:
         """Score a run by its last error."""
         choice, gamma = self._read(point)
-        runs = schedule_tuner.Schedules(self._runner, self._entrant.task, self._entrant.complete(choice))
+        runs = Schedules(self._runner, self._entrant.task, self._entrant.complete(choice))
         self._work_left -= self._horizon
         return runs.mean_final_error(gamma, int(self._horizon))
 

@@ -20,7 +20,7 @@ from verify_rates._pricing.messages import Messages
 from verify_rates._pricing.settings import BATCHES, BUFFER, DELTA, Choice, Settings, hyper_parameters
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.entrant import SGD, Entrant
-from verify_rates._tuning.runs.runner import FEW_STEPS, Runner
+from verify_rates._tuning.runs.runner import FEW_STEPS, ROUNDING, Runner
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem
 from verify_rates.problems._gradient_accumulation import is_noisy
@@ -38,7 +38,6 @@ MU_OVER_L = 0.01  # of the quadratic
 # The model is read after so many times the steps that a gradient needs to reach every worker.  Between the two
 # readings, only momentum still moves it.
 LAGS = (4, 6)
-ROUNDING = 1e-9
 
 
 class _Reference(NamedTuple):

@@ -92,6 +92,7 @@ STABILITY_FACTOR = 20  # that run is this many times as long as the run to the a
 STABILITY_SEEDS = 4, 16  # the fewest and the most of that run, if two leave a doubt
 NOISY_RECORDS = 240  # of that run at most, if it is random
 DECIMALS = 9  # of a count of steps; later ones are rounding errors, which must not add a step
+ROUNDING = 1e-9  # relative; two numbers that are closer count as equal
 FRESH_SEED_OFFSET = 10**6  # is added to the seed for runs that confirm a finding
 PROBE_STEP = 1e-6  # gamma L of a step so short that the gradient does not change over it
 FLOAT32_PROBE_STEP = 1e-4  # the same where float32 would round a shorter step away

@@ -4,13 +4,8 @@ The schedule raises the step size to gamma and then lowers it to 0.  Such a run 
 never cut short.  The whole schedule is stretched until a shorter and a longer one lie on both sides of the accuracy.
 The steps are interpolated between these two, in the logarithm of the length.
 
-The functions mirror those of ``step_size_search.py``.
-``search_step_size`` doubles or halves the length, and tunes gamma at each
-with few seeds.  ``confirm_step_size`` refines gamma, and measures the steps with fresh seeds, which had no part in the
-search.
-
-Each returns a ``Tuned``: the step size, the steps to the accuracy eps, and how the search has ended.  ``settings`` are
-the other values, such as H and delta, which stay fixed here.
+``ScheduleSearch.search`` doubles or halves the length, and tunes gamma at each with few seeds.  ``confirm`` refines
+gamma, and measures the steps with fresh seeds.  The ``settings``, such as H and delta, stay fixed here.
 """
 
 from __future__ import annotations
@@ -26,16 +21,23 @@ from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.curves import resample_seeds, round_up_to_rounds
 from verify_rates._tuning.runs.runner import DECIMALS, FRESH_SEED_OFFSET, MAX_STEPS, Convergence, Run, Runner
-from verify_rates._tuning.runs.step_size_search import LUCKY, MAX_HALVINGS, PATIENCE, STALLED, Ending, Start, Tuned
+from verify_rates._tuning.runs.step_size_search import (
+    MAX_HALVINGS,
+    MIN_STEPS_TO_STALL,
+    PATIENCE,
+    STALLED,
+    Ending,
+    Start,
+    StepSizeSearch,
+    Tuned,
+)
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED
 
 RECORDS = 16  # errors that a run with fresh seeds records
 LATE_RECORDS, LATE_SHARE = 8, 0.1  # of a noisy search at a constant step size, and the share of its steps with these
 LENGTH_RATIO = 1.5  # ratio of the two lengths that fresh seeds measure
-HOPELESS = 20_000  # steps after which an error that has stopped falling is given up
 # An estimate may lie outside the two lengths by this multiple of their logarithmic distance.
 MAX_EXTRAPOLATION = 1
-MOST_HALF_OCTAVES = 8  # by which a lucky step size is shortened
 TINY = 1e-300  # stands for an error of 0 under a logarithm
 
 
@@ -128,111 +130,83 @@ class Schedules:
         return (error - offset) / (self.runner.first_error(self.task) - offset)
 
 
-def search_step_size(
-    runner: Runner, task: Task, settings: Settings, eps: float, start: Start, max_steps: float
-) -> Tuned:
-    """Find the shortest schedule that reaches eps, with the step size tuned at each length, up to ``max_steps``."""
-    runs = Schedules(runner, task, settings)
-    longest = runs.round_up(min(max_steps, MAX_STEPS))
-    short, long = 0, min(longest, runs.round_up(start.steps))
-    gamma_by_length = {0: start.gamma, long: runs.tune_gamma(start.gamma, long)}
+class ScheduleSearch(StepSizeSearch):
+    """The search for a schedule's peak step size, and for the shortest length that ends at the accuracy eps."""
 
-    # Double the length until the schedule reaches eps.
-    while (error := runs.mean_final_error(gamma_by_length[long], long)) > eps:
-        if math.isinf(error):
-            return runs.report_miss(gamma_by_length[long], long, Ending.DIVERGES)
-        if long >= longest:
-            return runs.report_miss(gamma_by_length[long], long, Ending.CUT)
-        # Give up a long schedule if doubling it has hardly lowered the error.
-        if long >= HOPELESS:
-            earlier_error = runs.mean_final_error(gamma_by_length[short], short)
-            if runs.relative_error(error) > STALLED * runs.relative_error(earlier_error):
+    @property
+    def _runs(self) -> Schedules:
+        return Schedules(self.runner, self.task, self.settings)
+
+    def search(self, start: Start, max_steps: float) -> Tuned:
+        """Find the shortest schedule up to ``max_steps`` that reaches eps, with the step size tuned at each length."""
+        runs = self._runs
+        longest = runs.round_up(min(max_steps, MAX_STEPS))
+        short, long = 0, min(longest, runs.round_up(start.steps))
+        gamma_by_length = {0: start.gamma, long: runs.tune_gamma(start.gamma, long)}
+
+        def error_at(length: int) -> float:
+            return runs.mean_final_error(gamma_by_length[length], length)
+
+        # Double the length until the schedule reaches eps.
+        while (error := error_at(long)) > self.eps:
+            if math.isinf(error):
+                return runs.report_miss(gamma_by_length[long], long, Ending.DIVERGES)
+            if long >= longest:
+                return runs.report_miss(gamma_by_length[long], long, Ending.CUT)
+            is_long = long >= min(MIN_STEPS_TO_STALL.values())
+            if is_long and runs.relative_error(error) > STALLED * runs.relative_error(error_at(short)):
                 return runs.report_miss(gamma_by_length[long], long, Ending.STALLS)
-        short, long = long, min(2 * long, longest)
-        gamma_by_length[long] = runs.tune_gamma(gamma_by_length[short], long, stride=-1)
+            short, long = long, min(2 * long, longest)
+            gamma_by_length[long] = runs.tune_gamma(gamma_by_length[short], long, stride=-1)
 
-    # If the first guess has reached it, halve the length until one fails.
-    while not short and (half := runs.shorten(long, 2)):
-        gamma_by_length[half] = runs.tune_gamma(gamma_by_length[long], half)
-        if runs.mean_final_error(gamma_by_length[half], half) > eps:
-            short = half
-        else:
-            long = half
+        # If the first guess has reached it, halve the length until one fails.
+        while not short and (half := runs.shorten(long, 2)):
+            gamma_by_length[half] = runs.tune_gamma(gamma_by_length[long], half)
+            short, long = (half, long) if error_at(half) > self.eps else (0, half)
 
-    errors = runs.mean_final_error(gamma_by_length[short], short), runs.mean_final_error(gamma_by_length[long], long)
-    steps = runs.round_up(runs.interpolate_length((short, long), errors, eps))
-    convergence = Convergence(
-        steps,
-        runs.relative_error(errors[1]),
-        diverged=False,
-        draws=[],
-        run=runs.plan_run(gamma_by_length[long], long, fresh=False),
-    )
-    return Tuned(gamma_by_length[long], convergence, long, Ending.REACHED)
+        steps = runs.round_up(runs.interpolate_length((short, long), (error_at(short), error_at(long)), self.eps))
+        run = runs.plan_run(gamma_by_length[long], long, fresh=False)
+        convergence = Convergence(steps, runs.relative_error(error_at(long)), diverged=False, draws=[], run=run)
+        return Tuned(run.gamma, convergence, long, Ending.REACHED)
 
+    def confirm(self, found: Tuned) -> Tuned:
+        """Refine the step size of a search to a factor of sqrt(2), and measure it with fresh seeds."""
+        if found.ending is not Ending.REACHED:
+            return found
+        gamma = self._runs.tune_gamma(found.gamma, int(found.horizon), stride=0.5)
+        return self.measure_at_or_below(gamma, found.convergence.steps)
 
-def confirm_step_size(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
-    """Refine the step size of a search to a factor of sqrt(2), and measure it with fresh seeds."""
-    if found.ending is not Ending.REACHED:
-        return found
-    runs = Schedules(runner, task, settings)
-    gamma = runs.tune_gamma(found.gamma, int(found.horizon), stride=0.5)
-    return measure_at_or_below(runner, task, settings, eps, gamma, found.convergence.steps)
+    def expected_steps(self, steps: float, length: float) -> float:
+        """Return the expected steps for which :meth:`measure` begins with a schedule of this length."""
+        return (length - 1 / 2) / math.sqrt(LENGTH_RATIO)  # the half keeps a rounding error from adding a round
 
+    def measure(self, gamma: float, expected: float) -> Tuned:
+        """Find the length that fresh seeds need at this step size.  They are given up far beyond the expected one."""
+        runs = self._runs
 
-def measure_at_or_below(
-    runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
-) -> Tuned:
-    """Run fresh seeds at this step size, and at shorter ones if the ``expected`` steps turn out to be luck."""
-    first = measure_step_size(runner, task, settings, eps, gamma, expected)
-    if first.convergence.steps <= LUCKY * expected:  # about as fast as in the search
-        return first
-    best = first
-    for half_octaves in range(1, MOST_HALF_OCTAVES + 1):
-        careful = measure_step_size(runner, task, settings, eps, gamma * 2 ** (-half_octaves / 2), expected)
-        if careful.convergence.steps < best.convergence.steps:
-            best = careful
-        elif best.ending is Ending.REACHED:
-            break
-    return best
+        # Begin with two lengths around the expected one, and shift them until eps lies between their errors.
+        long = runs.round_up(expected * math.sqrt(LENGTH_RATIO))
+        short = runs.shorten(long, LENGTH_RATIO)
+        while (error := runs.mean_final_error(gamma, long, fresh=True)) > self.eps:
+            if long > PATIENCE * expected or math.isinf(error):
+                return runs.report_miss(gamma, long, Ending.CUT, fresh=True)
+            short, long = long, runs.round_up(LENGTH_RATIO * long)
+        while short and runs.mean_final_error(gamma, short, fresh=True) <= self.eps:
+            short, long = runs.shorten(short, LENGTH_RATIO), short
 
+        before, after = (runs.final_errors(gamma, length, fresh=True) for length in (short, long))
 
-def expected_steps_for(length: float) -> float:
-    """Return the expected steps for which :func:`measure_step_size` begins with a schedule of this length."""
-    return (length - 1 / 2) / math.sqrt(LENGTH_RATIO)  # the half keeps a rounding error from adding a round
+        def steps_of_seeds(seeds: np.ndarray | slice) -> float:
+            return runs.interpolate_length((short, long), (before[seeds].mean(), after[seeds].mean()), self.eps)
 
-
-def measure_step_size(
-    runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
-) -> Tuned:
-    """Find the length that fresh seeds need at this step size.  They are given up long after the ``expected`` steps."""
-    runs = Schedules(runner, task, settings)
-
-    # Begin with two lengths around the expected one, and shift them until eps lies between their errors.
-    long = runs.round_up(expected * math.sqrt(LENGTH_RATIO))
-    short = runs.shorten(long, LENGTH_RATIO)
-    while runs.mean_final_error(gamma, long, fresh=True) > eps:
-        if long > PATIENCE * expected or math.isinf(runs.mean_final_error(gamma, long, fresh=True)):
-            return runs.report_miss(gamma, long, Ending.CUT, fresh=True)
-        short, long = long, runs.round_up(LENGTH_RATIO * long)
-    while short and runs.mean_final_error(gamma, short, fresh=True) <= eps:
-        short, long = runs.shorten(short, LENGTH_RATIO), short
-
-    before, after = (runs.final_errors(gamma, length, fresh=True) for length in (short, long))
-
-    def steps_of_seeds(seeds: np.ndarray | slice) -> float:
-        return runs.interpolate_length((short, long), (before[seeds].mean(), after[seeds].mean()), eps)
-
-    # A bootstrap over the seeds, for the interval of the steps.
-    draws = [steps_of_seeds(seeds) for seeds in resample_seeds(len(after))]
-    crossing = steps_of_seeds(slice(None))
-    convergence = Convergence(
-        runs.round_up(crossing),
-        runs.relative_error(after.mean()),
-        diverged=False,
-        draws=draws,
-        run=runs.plan_run(gamma, long, fresh=True),
-        crossing=crossing,
-        period=runner.steps_per_round(settings),
-    )
-    return Tuned(gamma, convergence, long, Ending.REACHED)
+        crossing = steps_of_seeds(slice(None))
+        convergence = Convergence(
+            runs.round_up(crossing),
+            runs.relative_error(after.mean()),
+            diverged=False,
+            draws=[steps_of_seeds(seeds) for seeds in resample_seeds(len(after))],
+            run=runs.plan_run(gamma, long, fresh=True),
+            crossing=crossing,
+            period=self.runner.steps_per_round(self.settings),
+        )
+        return Tuned(gamma, convergence, long, Ending.REACHED)

@@ -1,12 +1,11 @@
 """Tune the constant step size at which runs reach an accuracy soonest.
 
-``search_step_size`` hill-climbs in log2(gamma), with runs of one length, the horizon.  If two runs both miss the
+``StepSizeSearch.search`` hill-climbs in log2(gamma), with runs of one length, the horizon.  If two runs both miss the
 accuracy, the one with the lower final error is better.  If the best one misses it too, the horizon grows fourfold,
 until the runs get there or an ``Ending`` says why they do not.
 
-The search has few seeds, and favours lucky runs.  So ``confirm_step_size`` measures its result with fresh seeds, and
-tries shorter step sizes if these need clearly more steps.  No theorem is read, so a wrong one cannot mislead the
-search.
+The search has few seeds, and favours lucky runs.  So ``confirm`` measures its result with fresh seeds, and tries
+shorter step sizes if these need clearly more steps.  No theorem is read, so a wrong one cannot mislead the search.
 
 ``runner`` simulates the method on the problem ``task``.  The ``settings``, such as H and delta, stay fixed here.  A
 run's ``Convergence`` has its steps to the accuracy eps, and its final error as a fraction of the first.
@@ -16,8 +15,9 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from dataclasses import dataclass, replace
 from enum import StrEnum
-from typing import NamedTuple
+from typing import NamedTuple, Self
 
 from verify_rates._pricing.settings import DELTA, Settings
 from verify_rates._support.line_search import climbed, surveyed
@@ -110,128 +110,157 @@ def survey_step_sizes(
     return best if has_learnt(best) else surveyed(is_better, best, SURVEY_STRIDE, MAX_HALVINGS, ends)
 
 
-def search_step_size(
-    runner: Runner, task: Task, settings: Settings, eps: float, start: Start, max_steps: float
-) -> Tuned:
-    """Find the best step size to a factor of sqrt(2), among runs of at most ``max_steps`` steps."""
-    max_steps = min(max_steps, MAX_STEPS)
-    gamma = start.gamma
-    horizon = min(max_steps, 2 * start.steps)
-    final_errors: list[float] = []  # the best one at each horizon so far
-    while True:
-        climb = _StepSizeClimb(runner, task, settings, eps, gamma, horizon)
-        best_gamma, run = climb.best(is_close=start.is_close and not final_errors, again=bool(final_errors))
-        if math.isinf(run.steps) and _has_stalled([*final_errors, run.relative_error]):
-            best_gamma, run = climb.search_below_plateau(best_gamma)
-        final_errors.append(run.relative_error)
+@dataclass(frozen=True)
+class StepSizeSearch:
+    """The runs of one choice of settings to the accuracy eps, at all constant step sizes."""
 
-        if run.diverged:
-            return Tuned(best_gamma, run, horizon, Ending.DIVERGES)
-        if run.steps < math.inf:
-            return Tuned(best_gamma, run, horizon, Ending.REACHED)
+    runner: Runner
+    task: Task
+    settings: Settings
+    eps: float
 
-        has_stalled = _has_stalled(final_errors)
-        has_settled = has_stalled and task.convex and _has_settled(runner, task, settings, eps, best_gamma, horizon)
-        if has_settled or (has_stalled and is_at_floor(runner, task, run)):
-            return Tuned(best_gamma, run, horizon, Ending.FLOOR)
-        is_hopeless = _gains_nothing(final_errors) if task.convex else has_stalled
-        if is_hopeless and horizon >= MIN_STEPS_TO_STALL[task.convex]:
-            return Tuned(best_gamma, run, horizon, Ending.STALLS)
-        if horizon >= max_steps:
-            return Tuned(best_gamma, run, horizon, Ending.CUT)
+    def search(self, start: Start, max_steps: float) -> Tuned:
+        """Find the best step size to a factor of sqrt(2), among runs of at most ``max_steps`` steps."""
+        max_steps, is_convex = min(max_steps, MAX_STEPS), self.task.convex
+        gamma = start.gamma
+        horizon = min(max_steps, 2 * start.steps)
+        final_errors: list[float] = []  # the best one at each horizon so far
+        while True:
+            climb = _StepSizeClimb(self.fit_to_cost(horizon), gamma, horizon)
+            best_gamma, run = climb.best(is_close=start.is_close and not final_errors, again=bool(final_errors))
+            if math.isinf(run.steps) and _has_stalled([*final_errors, run.relative_error]):
+                best_gamma, run = climb.search_below_plateau(best_gamma)
+            final_errors.append(run.relative_error)
 
-        gamma = best_gamma if run.relative_error < (STALLED if climb.runner.is_dear else UNMOVED) else start.gamma
-        horizon *= HORIZON_GROWTH
-        if NEARLY_ALL * max_steps < horizon:
-            horizon = max_steps
+            if run.diverged or run.steps < math.inf:
+                return Tuned(best_gamma, run, horizon, Ending.DIVERGES if run.diverged else Ending.REACHED)
+            has_stalled = _has_stalled(final_errors)
+            if has_stalled and is_convex and (self._has_settled(best_gamma, horizon) or self._is_at_floor(run)):
+                return Tuned(best_gamma, run, horizon, Ending.FLOOR)
+            is_hopeless = _gains_nothing(final_errors) if is_convex else has_stalled
+            if is_hopeless and horizon >= MIN_STEPS_TO_STALL[is_convex]:
+                return Tuned(best_gamma, run, horizon, Ending.STALLS)
+            if horizon >= max_steps:
+                return Tuned(best_gamma, run, horizon, Ending.CUT)
 
+            gamma = best_gamma if run.relative_error < (STALLED if climb.is_dear else UNMOVED) else start.gamma
+            horizon *= HORIZON_GROWTH
+            if NEARLY_ALL * max_steps < horizon:
+                horizon = max_steps
 
-def confirm_step_size(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
-    """Refine the step size of a search, shorten it if it is unstable, and measure it with fresh seeds."""
-    has_converged, steps = found.ending is Ending.REACHED, found.convergence.steps
-    is_short = steps <= SHORT_RUN and not runner.fit_to_cost(task, settings, STAYS * steps).is_dear
-    if has_converged and (is_short or not runner.is_random(task, settings)):
-        found = _refine_step_size(runner, task, settings, eps, found)
+    def confirm(self, found: Tuned) -> Tuned:
+        """Refine the step size of a search, shorten it if it is unstable, and measure it with fresh seeds."""
+        has_converged, steps = found.ending is Ending.REACHED, found.convergence.steps
+        is_short = steps <= SHORT_RUN and not self.fit_to_cost(steps).runner.is_dear
+        if has_converged and (is_short or not self.is_random):
+            found = self._refine(found)
 
-    divisor = 1.0 if found.convergence.diverged else 2 ** _halvings_to_stable(runner, task, settings, eps, found)
-    gamma = found.gamma / divisor
-    if not has_converged:
-        return found._replace(gamma=gamma)
-    return measure_at_or_below(runner, task, settings, eps, gamma, expected=divisor * steps)
+        divisor = 1.0 if found.convergence.diverged else 2 ** self._halvings_to_stable(found)
+        gamma = found.gamma / divisor
+        return self.measure_at_or_below(gamma, divisor * steps) if has_converged else found._replace(gamma=gamma)
 
+    def measure(self, gamma: float, expected: float) -> Tuned:
+        """Run fresh seeds at this step size.  They are given up long after the ``expected`` steps."""
+        horizon = min(PATIENCE * expected, MAX_STEPS)
+        convergence = self.fit_to_cost(expected).run(gamma, horizon, fresh=True)
+        return Tuned(gamma, convergence, horizon, Ending.REACHED if convergence.steps < math.inf else Ending.CUT)
 
-def measure_step_size(
-    runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
-) -> Tuned:
-    """Run fresh seeds at this step size.  They are given up long after the ``expected`` steps."""
-    runner, horizon = runner.fit_to_cost(task, settings, STAYS * expected), min(PATIENCE * expected, MAX_STEPS)
-    convergence = runner.run_to_accuracy(task, settings, gamma, eps, horizon, fresh=True)
-    return Tuned(gamma, convergence, horizon, Ending.REACHED if convergence.steps < math.inf else Ending.CUT)
+    def time_given_step_size(self, start: Start, max_steps: float) -> Tuned:
+        """Time a given step size by the same rule as a tuned one, in runs that grow until they tell."""
+        expected = min(start.steps, max_steps)
+        while True:
+            tuned = self.measure(start.gamma, expected)
+            if tuned.convergence.diverged or self._is_at_floor(tuned.convergence):
+                return tuned._replace(ending=Ending.DIVERGES if tuned.convergence.diverged else Ending.FLOOR)
+            if tuned.ending is Ending.REACHED or tuned.horizon >= max_steps:
+                return tuned
+            expected = min(HORIZON_GROWTH * expected, max_steps)
 
+    def measure_at_or_below(self, gamma: float, expected: float) -> Tuned:
+        """Run fresh seeds at this step size, and at shorter ones if the ``expected`` steps turn out to be luck."""
+        runs = []
+        for half_octaves in range(4):
+            runs.append(self.measure(gamma * 2 ** (-half_octaves / 2), expected))
+            fewest = min(run.convergence.steps for run in runs)
+            is_confirmed = fewest <= LUCKY * expected
+            has_become_slower = runs[-1].convergence.steps > fewest
+            if is_confirmed or has_become_slower:
+                break
 
-def time_step_size(runner: Runner, task: Task, settings: Settings, eps: float, start: Start, max_steps: float) -> Tuned:
-    """Time a given step size by the same rule as a tuned one, in runs that grow until they tell."""
-    expected = min(start.steps, max_steps)
-    while True:
-        tuned = measure_step_size(runner, task, settings, eps, start.gamma, expected)
-        if tuned.convergence.diverged or is_at_floor(runner, task, tuned.convergence):
-            return tuned._replace(ending=Ending.DIVERGES if tuned.convergence.diverged else Ending.FLOOR)
-        if tuned.ending is Ending.REACHED or tuned.horizon >= max_steps:
-            return tuned
-        expected = min(HORIZON_GROWTH * expected, max_steps)
+        best = min(runs, key=lambda run: (run.convergence.steps, run.convergence.relative_error))
+        for factor in FALLBACK_FACTORS:
+            if best.ending is Ending.REACHED or best.horizon >= MAX_STEPS:
+                return best
+            best = self.measure(gamma / factor, factor * expected)
+        return best._replace(ending=Ending.DIVERGES) if best.convergence.diverged else best
 
+    def expected_steps(self, steps: float, length: float) -> float:
+        """Return where a measurement begins, if a run of this length has needed so many steps."""
+        return steps
 
-def measure_at_or_below(
-    runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, expected: float
-) -> Tuned:
-    """Run fresh seeds at this step size, and at shorter ones if the ``expected`` steps turn out to be luck."""
-    runs = []
-    for half_octaves in range(4):
-        runs.append(measure_step_size(runner, task, settings, eps, gamma * 2 ** (-half_octaves / 2), expected))
-        fewest = min(run.convergence.steps for run in runs)
-        is_confirmed = fewest <= LUCKY * expected
-        has_become_slower = runs[-1].convergence.steps > fewest
-        if is_confirmed or has_become_slower:
-            break
+    def run(self, gamma: float, horizon: float, *, fresh: bool) -> Convergence:
+        return self.runner.run_to_accuracy(self.task, self.settings, gamma, self.eps, horizon, fresh)
 
-    best = min(runs, key=lambda run: (run.convergence.steps, run.convergence.relative_error))
-    for factor in FALLBACK_FACTORS:
-        if best.ending is Ending.REACHED or best.horizon >= MAX_STEPS:
-            return best
-        best = measure_step_size(runner, task, settings, eps, gamma / factor, factor * expected)
-    return best._replace(ending=Ending.DIVERGES) if best.convergence.diverged else best
+    def fit_to_cost(self, steps: float) -> Self:
+        """Return the search with the seeds that runs can afford if they arrive after so many steps."""
+        return replace(self, runner=self.runner.fit_to_cost(self.task, self.settings, STAYS * steps))
 
+    def with_seeds(self, seeds: int) -> Self:
+        return replace(self, runner=replace(self.runner, seeds=seeds))
 
-def _refine_step_size(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> Tuned:
-    """Climb on with the fine strides, within a factor of 2 of the step size.
+    @property
+    def is_random(self) -> bool:
+        return self.runner.is_random(self.task, self.settings)
 
-    With little noise, the best step size lies just below those that diverge.  A coarse grid would miss it.
-    """
-    climb = _StepSizeClimb(runner, task, settings, eps, found.gamma, found.horizon)
-    climb.runs[0] = found.convergence
-    log_factor = climbed(climb.is_better, 0, FINE_STRIDES, ends=(-1, 1))
-    return found._replace(gamma=found.gamma * 2**log_factor, convergence=climb.runs[log_factor])
+    def _refine(self, found: Tuned) -> Tuned:
+        """Climb on with the fine strides, within a factor of 2 of the step size.
 
+        With little noise, the best step size lies just below those that diverge.  A coarse grid would miss it.
+        """
+        climb = _StepSizeClimb(self.fit_to_cost(found.horizon), found.gamma, found.horizon)
+        climb.runs[0] = found.convergence
+        log_factor = climbed(climb.is_better, 0, FINE_STRIDES, ends=(-1, 1))
+        return found._replace(gamma=found.gamma * 2**log_factor, convergence=climb.runs[log_factor])
 
-def _halvings_to_stable(runner: Runner, task: Task, settings: Settings, eps: float, found: Tuned) -> float:
-    """Return how many halvings the longest stable step size lies below the one found; 0 if none is near.
+    def _halvings_to_stable(self, found: Tuned) -> float:
+        """Return how many halvings the longest stable step size lies below the one found; 0 if none is near.
 
-    A search has short runs, and these may reach the accuracy before they diverge.
-    """
+        A search has short runs, and these may reach the accuracy before they diverge.
+        """
 
-    def is_stable(halvings: float) -> bool:
-        factor = 2**halvings
-        return not runner.diverges_later(task, settings, found.gamma / factor, eps, factor * found.convergence.steps)
+        def is_stable(halvings: float) -> bool:
+            gamma, steps = found.gamma / 2**halvings, 2**halvings * found.convergence.steps
+            return not self.runner.diverges_later(self.task, self.settings, gamma, self.eps, steps)
 
-    stable = next(filter(is_stable, STABILITY_HALVINGS), 0.0)
-    unstable = stable / 2  # the entry before it, which has failed
-    while stable - unstable > min(FINE_STRIDES):
-        middle = (stable + unstable) / 2
-        if is_stable(middle):
-            stable = middle
-        else:
-            unstable = middle
-    return stable
+        stable = next(filter(is_stable, STABILITY_HALVINGS), 0.0)
+        unstable = stable / 2  # the entry before it, which has failed
+        while stable - unstable > min(FINE_STRIDES):
+            middle = (stable + unstable) / 2
+            stable, unstable = (middle, unstable) if is_stable(middle) else (stable, middle)
+        return stable
+
+    def _has_settled(self, gamma: float, horizon: float) -> bool:
+        """Return whether gradient descent with an equally long step would have converged long before the horizon."""
+        return horizon >= SETTLED * self.task.gradient_descent_steps(self._as_gradient_step(gamma), self.eps)
+
+    def _is_at_floor(self, missed: Convergence) -> bool:
+        """Return whether a deterministic run on a strongly convex problem has stopped falling above the accuracy.
+
+        Gradient descent with the step size gamma lowers the logarithm of its error by gamma mu in every step, and one
+        that keeps the fraction delta of the entries by delta times as much.
+        """
+        task, mu = self.task, self.task.convex and self.task.values.get("mu", 0.0)
+        if missed.steps < math.inf or missed.relative_error <= self.runner.relative_target(task) or not mu:
+            return False
+        if task.is_training or self.runner.is_mean or self.is_random:
+            return False
+        steps, (errors,), *_ = self.runner.record(task, missed.run)
+        rate = self._as_gradient_step(missed.run.gamma) * mu * self.settings.get(DELTA, 1)
+        return has_stopped_falling(errors, expected_fall=rate * steps[-1] / 4)
+
+    def _as_gradient_step(self, gamma: float) -> float:
+        """Return the step size at which gradient descent moves as far as the method does at gamma."""
+        return gamma / self.runner.natural_step_size(self.task, self.settings) / (self.task.smoothness or 1.0)
 
 
 def _has_stalled(final_errors: list[float]) -> bool:
@@ -244,42 +273,12 @@ def _gains_nothing(final_errors: list[float]) -> bool:
     return len(final_errors) > 1 and BETTER * final_errors[-2] < final_errors[-1] < UNMOVED
 
 
-def _has_settled(runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, horizon: float) -> bool:
-    """Return whether gradient descent with an equally long step would have converged long before the horizon."""
-    return horizon >= SETTLED * task.gradient_descent_steps(_as_gradient_step(runner, task, settings, gamma), eps)
-
-
-def is_at_floor(runner: Runner, task: Task, missed: Convergence) -> bool:
-    """Return whether a deterministic run on a strongly convex problem has stopped falling above the accuracy.
-
-    Gradient descent with the step size gamma lowers the logarithm of its error by gamma mu in every step, and one that
-    keeps the fraction delta of the entries by delta times as much.
-    """
-    run, mu = missed.run, task.convex and task.values.get("mu", 0.0)
-    if missed.steps < math.inf or missed.relative_error <= runner.relative_target(task) or not mu:
-        return False
-    if task.is_training or runner.is_mean or runner.is_random(task, run.settings):
-        return False
-    steps, (errors,), *_ = runner.record(task, run)
-    rate = _as_gradient_step(runner, task, run.settings, run.gamma) * mu * run.settings.get(DELTA, 1)
-    return has_stopped_falling(errors, expected_fall=rate * steps[-1] / 4)
-
-
-def _as_gradient_step(runner: Runner, task: Task, settings: Settings, gamma: float) -> float:
-    """Return the step size at which gradient descent moves as far as the method does at gamma."""
-    return gamma / runner.natural_step_size(task, settings) / (task.smoothness or 1.0)
-
-
 class _StepSizeClimb:
     """A local search over the step sizes ``gamma * 2**log_factor``, with runs of one length."""
 
-    def __init__(
-        self, runner: Runner, task: Task, settings: Settings, eps: float, gamma: float, horizon: float
-    ) -> None:
-        self.runner = runner.fit_to_cost(task, settings, STAYS * horizon)
-        self.task = task
-        self.settings = settings
-        self.eps = eps
+    def __init__(self, search: StepSizeSearch, gamma: float, horizon: float) -> None:
+        self.search = search
+        self.is_dear = search.runner.is_dear
         self.gamma = gamma
         self.horizon = horizon
         self.runs: dict[float, Convergence] = {}
@@ -290,7 +289,7 @@ class _StepSizeClimb:
         A clipped step does not diverge if it is far too long.  Its error is then alike over many step sizes, which
         would pass for a floor.
         """
-        start = self._log_factor(gamma)
+        start = round(2 * math.log2(gamma / self.gamma)) / 2  # the climb has moved in halves
         known = self._run(start)
         for halvings in PLATEAU_HALVINGS:
             log_factor = start - halvings
@@ -302,9 +301,6 @@ class _StepSizeClimb:
                 break
         return gamma, known
 
-    def _log_factor(self, gamma: float) -> float:
-        return round(2 * math.log2(gamma / self.gamma)) / 2  # the climb has moved in halves
-
     def best(self, is_close: bool, log_factor: float = 0.0, again: bool = False) -> tuple[float, Convergence]:
         """Return the best step size and its run.  The climb moves by factors of 2, and then of sqrt(2)."""
         while self._run(log_factor).diverged and log_factor > -MAX_HALVINGS:
@@ -312,12 +308,10 @@ class _StepSizeClimb:
         ends = (-MAX_HALVINGS, MAX_HALVINGS)
         is_worth_refining = True
         if not is_close:
-            if self.task.is_accuracy:
-                log_factor = survey_step_sizes(
-                    self.is_better, self._has_learnt, log_factor, again and self.runner.is_dear
-                )
+            if self.search.task.is_accuracy:
+                log_factor = survey_step_sizes(self.is_better, self._has_learnt, log_factor, again and self.is_dear)
             log_factor = climbed(self.is_better, log_factor, [1], ends)
-            is_cheap = self.horizon <= LONG_RUN and not self.runner.is_dear
+            is_cheap = self.horizon <= LONG_RUN and not self.is_dear
             is_worth_refining = is_cheap or self._run(log_factor).steps < math.inf
         if is_worth_refining:  # long runs that fail are not
             log_factor = climbed(self.is_better, log_factor, [0.5], ends)
@@ -326,7 +320,7 @@ class _StepSizeClimb:
     def is_better(self, log_factor: float, other: float) -> bool:
         """Return whether the first step size is clearly faster, or has a clearly lower error if neither converges."""
         known = self._run(other)
-        if known.steps <= self.runner.steps_per_round(self.settings):  # no run is shorter
+        if known.steps <= known.period:  # no run is shorter
             return False
         run = self._run(log_factor)
         if min(run.steps, known.steps) < math.inf:
@@ -341,8 +335,5 @@ class _StepSizeClimb:
         """Return the run at this step size.  It is given up once it is slower than the best one so far."""
         if log_factor not in self.runs:
             horizon = min([self.horizon, *(run.steps for run in self.runs.values())])
-            gamma = self.gamma * 2**log_factor
-            self.runs[log_factor] = self.runner.run_to_accuracy(
-                self.task, self.settings, gamma, self.eps, horizon, fresh=False
-            )
+            self.runs[log_factor] = self.search.run(self.gamma * 2**log_factor, horizon, fresh=False)
         return self.runs[log_factor]

@@ -16,10 +16,9 @@ from verify_rates._tuning.question.entries import DELAY, Entry
 from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import PROBE_STEP
+from verify_rates._tuning.runs.runner import PROBE_STEP, ROUNDING
 
 STEPS = 8
-ROUNDING = 1e-9  # of the mean of the workers' moves, relative to the largest move
 
 
 def adapt_task(task: Task, entries: Sequence[Entry], plan: Plan) -> Task:

@@ -16,12 +16,12 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 
-from verify_rates._pricing.settings import Choice, Settings, batches_of
+from verify_rates._pricing.settings import Choice, batches_of
 from verify_rates._tuning.question.plan import CONSTANT
-from verify_rates._tuning.runs import schedule_tuner, step_size_search
 from verify_rates._tuning.runs.divergence import extrapolate_arrival
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import FEW_STEPS, MAX_STEPS, Convergence, Record, Run, Runner
+from verify_rates._tuning.runs.runner import FEW_STEPS, MAX_STEPS, ROUNDING, Record, Run
+from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates._tuning.runs.seed_counts import COSTLY_FACTOR, MEASURING_SECONDS, factor_on_seeds
 from verify_rates._tuning.runs.special_case import SpecialCase
@@ -31,9 +31,9 @@ from verify_rates._tuning.runs.step_size_search import (
     PATIENCE,
     Ending,
     Start,
+    StepSizeSearch,
     Tuned,
     guess_start,
-    time_step_size,
 )
 from verify_rates.solvers._engine.arrival import STAYS
 from verify_rates.theory._quadratic.prediction import Prediction
@@ -42,7 +42,6 @@ MAX_DISAGREEMENT = 1.5  # a prediction has failed if the run at its choice diffe
 NEAR_BEST = 1.2  # where the model agrees with runs, a choice is tried if it comes this close to the best one
 RETRY_FACTOR = 1.5  # a choice that was cut short is searched again if this many times the steps could win
 FEW_ROUNDS = 12  # a run with at most so many counts as brief
-SAME_LOSS = 1e-9  # relative; two methods that take the same steps may round them differently
 MAX_BUDGETS = 16  # a run that needs more than this multiple of the budget is cut
 NO_PREDICTION = Prediction(math.nan, math.inf)
 
@@ -75,8 +74,6 @@ class Tuner:
         self._first_gamma = first
         self.is_final = is_final
         self._special_case = special_case
-        self._gamma_tuning = step_size_search if entrant.plan.schedule == CONSTANT else schedule_tuner  # a module
-        self._eps = entrant.runner.eps(entrant.task)
         self._searched: dict[Choice, Tuned] = {}  # with the few seeds of the search
         self._search_steps: dict[Choice, float] = {}  # the steps of these searches
         self._confirmed_runs: dict[Choice, Tuned] = {}  # with fresh seeds
@@ -97,13 +94,9 @@ class Tuner:
             self._store_if_faster(values | choice, tuned)
 
     def measure_again(self, choice: Choice, gamma: float, steps: float, length: float) -> Tuned:
-        """Measure a tuned choice with this plan's seeds.
-
-        It has needed so many steps before, in a run of this length.
-        """
-        expected = self._expected_steps(steps, length)
-        runner, settings = self._runner_and_settings(choice)
-        tuned = self._gamma_tuning.measure_at_or_below(runner, self._entrant.task, settings, self._eps, gamma, expected)
+        """Measure a tuned choice with this plan's seeds.  It has needed so many steps, in a run of this length."""
+        runs = self.runs_at(choice)
+        tuned = runs.measure_at_or_below(gamma, runs.expected_steps(steps, length))
         self._store_if_faster(choice, tuned)
         return tuned
 
@@ -117,40 +110,33 @@ class Tuner:
         return self._reported[key]
 
     def _measure_with_more_seeds(self, choice: Choice, confirmed: Tuned) -> Tuned:
-        runner, settings = self._runner_and_settings(choice)
-        task, known = self._entrant.task, confirmed.convergence
-        affordable = runner.affordable_seeds(task, settings, STAYS * known.steps, MEASURING_SECONDS)
-        fullest = replace(runner, seeds=self._entrant.plan.most_seeds).fit_to_cost(task, settings, STAYS * known.steps)
-        most = min(max(COSTLY_FACTOR, affordable / known.run.seeds), fullest.seeds / runner.seeds)
+        runs, known = self.runs_at(choice), confirmed.convergence
+        affordable = runs.runner.affordable_seeds(runs.task, runs.settings, STAYS * known.steps, MEASURING_SECONDS)
+        fullest = runs.with_seeds(self._entrant.plan.most_seeds).fit_to_cost(known.steps).runner
+        most = min(max(COSTLY_FACTOR, affordable / known.run.seeds), fullest.seeds / runs.runner.seeds)
         factor = factor_on_seeds(known.span, most)
         if factor == 1:
             return confirmed
 
-        runner = replace(runner, seeds=factor * runner.seeds)
-        expected = self._expected_steps(known.steps, known.run.steps)
+        runs = runs.with_seeds(factor * runs.runner.seeds)
         # If the few seeds were lucky, a learning rate that nobody has given may still shrink.
-        measure = self._gamma_tuning.measure_step_size if self.is_final else self._gamma_tuning.measure_at_or_below
-        tuned = measure(runner, task, settings, self._eps, confirmed.gamma, expected)
+        measure = runs.measure if self.is_final else runs.measure_at_or_below
+        tuned = measure(confirmed.gamma, runs.expected_steps(known.steps, known.run.steps))
         return tuned._replace(ending=Ending.DIVERGES) if tuned.convergence.diverged else tuned
-
-    def _expected_steps(self, steps: float, length: float) -> float:
-        """Return where a measurement begins, if a run of this length has needed so many steps."""
-        return steps if self._gamma_tuning is step_size_search else schedule_tuner.expected_steps_for(length)
 
     def ends_at_target(self, choice: Choice, gamma: float, length: int) -> bool:
         """Return whether fresh seeds reach the target with this one schedule, up to rounding."""
-        runner, settings = self._runner_and_settings(choice)
-        runs = schedule_tuner.Schedules(runner, self._entrant.task, settings)
-        error = runs.mean_final_error(gamma, runs.round_up(length), fresh=True)
-        return error <= self._eps or math.isclose(error, self._eps, rel_tol=SAME_LOSS)
+        runs = self.runs_at(choice)
+        schedules = Schedules(runs.runner, runs.task, runs.settings)
+        error = schedules.mean_final_error(gamma, schedules.round_up(length), fresh=True)
+        return error <= runs.eps or math.isclose(error, runs.eps, rel_tol=ROUNDING)
 
     def record(self, choice: Choice, tuned: Tuned) -> Record:
         """Return the errors along the tuned run."""
-        run = tuned.convergence.run
-        runner, settings = self._runner_and_settings(choice)
-        if runner is not self._entrant.runner:  # a joint search makes its own runs, also where they are SGD's
-            run = run._replace(settings=Choice(settings))
-        return runner.record(self._entrant.task, run)
+        runs, run = self.runs_at(choice), tuned.convergence.run
+        if runs.runner is not self._entrant.runner:  # a joint search makes its own runs, also where they are SGD's
+            run = run._replace(settings=Choice(runs.settings))
+        return runs.runner.record(runs.task, run)
 
     def describe_run(self, choice: Choice, tuned: Tuned) -> dict[str, object]:
         """Return the arguments with which ``simulate`` makes the same records, up to where these have stopped."""
@@ -162,7 +148,7 @@ class Tuner:
         gamma, expected = self._predicted(choice)
         if expected > MAX_STEPS or self._is_far_behind_prediction(choice):
             return math.nan
-        convergence = self._run_at(choice, gamma, PATIENCE * expected, fresh=True)
+        convergence = self.runs_at(choice).run(gamma, PATIENCE * expected, fresh=True)
         if math.isinf(convergence.steps):
             return math.nan
         self._store_if_faster(choice, Tuned(gamma, convergence, PATIENCE * expected, Ending.REACHED))
@@ -173,13 +159,12 @@ class Tuner:
 
         The model only approximates a biased compressor, and so can miss its floor.  A very short run says nothing.
         """
-        (gamma, expected), task = self._predicted(choice), self._entrant.task
-        runner, settings = self._runner_and_settings(choice)
-        if runner.messages is None or runner.is_random(task, settings) or expected <= HORIZON_GROWTH * FEW_STEPS:
+        (gamma, expected), runs = self._predicted(choice), self.runs_at(choice)
+        if runs.runner.messages is None or runs.is_random or expected <= HORIZON_GROWTH * FEW_STEPS:
             return False
-        run = self._run_at(choice, gamma, expected / HORIZON_GROWTH, fresh=False).run
-        steps, (errors,), *_ = runner.record(task, run)
-        return extrapolate_arrival(steps, errors, self._eps) > PATIENCE * expected
+        run = runs.run(gamma, expected / HORIZON_GROWTH, fresh=False).run
+        steps, (errors,), *_ = runs.runner.record(runs.task, run)
+        return extrapolate_arrival(steps, errors, runs.eps) > PATIENCE * expected
 
     def contradicts_prediction(self, choice: Choice) -> bool:
         """Return whether the run at the model's choice is far from the prediction.
@@ -266,12 +251,9 @@ class Tuner:
         Such a run ends before the quadratic model describes it, and one lucky round moves it much.  So the prediction
         rules nothing out there, and fresh seeds measure the close neighbours too.
         """
-        period = self._entrant.runner.steps_per_round(self._entrant.complete(choice))
-        return (
-            self._gamma_tuning is step_size_search
-            and choice in known
-            and known[choice].convergence.steps <= FEW_ROUNDS * period
-        )
+        if self._entrant.plan.schedule != CONSTANT or choice not in known:
+            return False
+        return known[choice].convergence.steps <= FEW_ROUNDS * known[choice].convergence.period
 
     def _measure(self, choice: Choice) -> None:
         """Measure a searched choice with fresh seeds, and store the result."""
@@ -284,22 +266,20 @@ class Tuner:
 
     def _confirm(self, choice: Choice, found: Tuned) -> Tuned:
         """Return what fresh seeds measure at the step size of the search, or at a refined one."""
-        task = self._entrant.task
-        runner, settings = self._runner_and_settings(choice)
+        runs, steps = self.runs_at(choice), found.convergence.steps
         gamma, expected = self._predicted(choice)
-        steps = found.convergence.steps
 
         # Gossip may diverge late, and without noise a finer grid finds a better step size.
         agrees = found.gamma == gamma and _agrees(steps, expected)
         is_brief = self._is_brief(choice, {choice: found})
-        if not agrees or is_brief or "topology" in runner.options or not runner.is_random(task, settings):
-            return self._gamma_tuning.confirm_step_size(runner, task, settings, self._eps, found)
+        if not agrees or is_brief or "topology" in runs.runner.options or not runs.is_random:
+            return runs.confirm(found)
 
         # The search has ended at the predicted step size and steps, so it needs no refinement.
         known = self._confirmed_runs.get(choice)
         if known and known.convergence.steps <= LUCKY * steps:
             return known
-        return self._gamma_tuning.measure_at_or_below(runner, task, settings, self._eps, gamma, steps)
+        return runs.measure_at_or_below(gamma, steps)
 
     def leader_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
         """Return the fastest measured choice on this network, or else the one that came nearest to the accuracy."""
@@ -314,10 +294,6 @@ class Tuner:
             return self.leader_on(space)
         return nearest, tried[nearest]
 
-    def _run_at(self, choice: Choice, gamma: float, horizon: float, fresh: bool) -> Convergence:
-        runner, settings = self._runner_and_settings(choice)
-        return runner.run_to_accuracy(self._entrant.task, settings, gamma, self._eps, horizon, fresh)
-
     def _as_choice_of_sgd(self, choice: Choice) -> Choice | None:
         if self._special_case is None:
             return None
@@ -326,12 +302,10 @@ class Tuner:
         is_usual = self._entrant.open_values_at(choice) == self._entrant.open_values_at(on_grid)
         return self._special_case.to_sgd_choice(on_grid) if is_usual else None
 
-    def _runner_and_settings(self, choice: Choice) -> tuple[Runner, Settings]:
-        """Return how the choice is run.  Where the method is SGD, SGD's runner has the runs in its cache."""
-        entrant = self._entrant
-        if (sgd_choice := self._as_choice_of_sgd(choice)) is not None:
-            return entrant.sgd.runner, entrant.sgd.complete(sgd_choice)
-        return entrant.runner, entrant.complete(choice)
+    def runs_at(self, choice: Choice) -> StepSizeSearch:
+        """Return the runs of the choice.  Where the method is SGD, SGD's runner has them in its cache."""
+        sgd_choice = self._as_choice_of_sgd(choice)
+        return self._entrant.runs_at(choice) if sgd_choice is None else self._entrant.sgd.runs_at(sgd_choice)
 
     def _store_if_faster(self, choice: Choice, tuned: Tuned) -> None:
         known = self._confirmed_runs.get(choice)
@@ -356,16 +330,15 @@ class Tuner:
             return False
         if self._as_choice_of_sgd(choice) is not None:
             return True
-        return self._run_at(choice, gamma, min(max_steps, 2 * expected), fresh=False).steps < math.inf
+        return self.runs_at(choice).run(gamma, min(max_steps, 2 * expected), fresh=False).steps < math.inf
 
     def _tune_gamma(self, space: SearchSpace, choice: Choice, max_steps: float) -> float:
         """Return the steps of the choice at its best step size; inf if it needs more than ``max_steps``."""
         if self._as_choice_of_sgd(choice) is not None:
             return self._store_search(choice, self._adopted[choice]) if choice in self._adopted else math.inf
 
-        entrant = self._entrant
-        settings = entrant.complete(choice)
-        if max_steps < entrant.runner.steps_per_round(settings):  # not even one round fits
+        runs = self.runs_at(choice)
+        if max_steps < runs.runner.steps_per_round(runs.settings):  # not even one round fits
             return math.inf
         max_steps = min(max_steps, self.step_limit(choice, has_rival=max_steps < math.inf))
 
@@ -375,16 +348,8 @@ class Tuner:
                 return known.convergence.steps
 
         if self.is_final:
-            start = self.guess_start(choice)
-            tuned = time_step_size(entrant.runner, entrant.task, settings, self._eps, start, max_steps)
-        else:
-            tuned = self.search_step_size(choice, self._choose_start(space, choice), max_steps)
-        return self._store_search(choice, tuned)
-
-    def search_step_size(self, choice: Choice, start: Start, max_steps: float) -> Tuned:
-        """Tune the step size alone, with the few seeds of a search."""
-        runner, settings = self._runner_and_settings(choice)
-        return self._gamma_tuning.search_step_size(runner, self._entrant.task, settings, self._eps, start, max_steps)
+            return self._store_search(choice, runs.time_given_step_size(self.guess_start(choice), max_steps))
+        return self._store_search(choice, runs.search(self._choose_start(space, choice), max_steps))
 
     def _store_search(self, choice: Choice, tuned: Tuned) -> float:
         """Store a finished search, and return its steps."""

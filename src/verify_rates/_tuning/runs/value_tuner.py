@@ -114,7 +114,7 @@ class ValueTuner:
         nearest = min(arrived, key=lambda other: (not self._are_alike(other, choice), grid.distance(other, choice)))
         inherited = self._searched[nearest].choice | choice
         start = self._start_after(self._searched[nearest].tuned)
-        tuned = self._tuner.search_step_size(inherited, start, max_steps)
+        tuned = self._tuner.runs_at(inherited).search(start, max_steps)
         self._store(choice, Found(inherited, tuned))
 
         has_arrived = tuned.ending is Ending.REACHED
