@@ -65,7 +65,7 @@ def test_other_runs_without_a_useful_bound(gamma, problem):
 
 
 def test_the_bound_goes_on_where_the_runs_would_cost_too_much(monkeypatch):
-    monkeypatch.setattr(run_budget, "MAX_WORK", 5 * run_budget.INTERPRETED_STEP)
+    monkeypatch.setattr(run_budget, "MOST_STEPS", {True: 5, False: 5})
     answer = vr.guarantee(run(30, measures="distance"))
     bound, covered, *_ = answer.plot().axes[0].lines
     step, value = bound.get_xydata()[-1]

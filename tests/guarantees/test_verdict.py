@@ -37,7 +37,7 @@ def test_noisy_runs_contradict_a_bound_that_is_too_low(factor):
 
 
 def test_an_excess_is_no_pass_when_the_work_runs_out(monkeypatch):
-    monkeypatch.setattr(run_budget, "MAX_WORK", 0)
+    monkeypatch.setattr(run_budget, "GENEROUS_SECONDS", 0)
     assert against_expectation(2, seed=0, steps=3).verdict == "inconclusive"
 
 

@@ -1,9 +1,8 @@
 """The limits on runs that nobody has asked for.  They count work and read no clock, so that an answer repeats.
 
-``affordable_steps`` limits checked runs by the samples that they read.  It is generous, since a test of a user's claim,
-of a user's constants or of a suspected excess should not end early.  All others must also fit ``within_budget``, which
-takes the engine's estimate of their whole work, with their messages and their records.  That estimate also gives
-``longest_tuned_run``.
+All rest on the engine's estimate of the seconds, with the messages and the records.  ``affordable_steps`` is generous,
+since a test of a user's claim, of a user's constants or of a suspected excess should not end early.  All other checked
+runs must also fit ``within_budget``, and the tuner's runs end at ``longest_tuned_run``.
 """
 
 from __future__ import annotations
@@ -19,6 +18,7 @@ from verify_rates._experiment.runs import setup_of
 from verify_rates._guarantees.assumptions import _compressors_of
 from verify_rates._guarantees.bounded_errors import COARSE_RECORDS, is_mean, record_spacing
 from verify_rates.problems.base import Family
+from verify_rates.solvers._engine.costs import ON_ARRAYS, Work
 from verify_rates.solvers._engine.engine_choice import expected_seconds
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS, RECORDS_OF_A_MODEL, Delays, make_plan
@@ -29,9 +29,8 @@ from verify_rates.solvers.measures import function_gap
 from verify_rates.solvers.method import at
 from verify_rates.theory._lyapunov.rate_result import Rate
 
-MAX_WORK = 6e10  # entries of dense samples that the runs read
-SPARSE_ENTRY = 8  # the cost of a stored entry of sparse data, in that unit
-COMPILED_STEP, INTERPRETED_STEP = 5e4, 1e6  # the overhead of a step
+GENEROUS_SECONDS = 10.0
+MOST_STEPS = {True: 1_200_000, False: 60_000}  # of all seeds, however cheap they are; with and without compiled code
 BUDGET_SECONDS = 3.0  # estimated, without compiling; a 2 GHz Xeon takes about ten
 SHORTER = 0.85  # the ratio of two lengths that are tried
 NEARLY_CHEAPEST = 1.25  # where no size fits, a smaller saving than this is not worth any steps or seeds
@@ -49,17 +48,12 @@ class Size(NamedTuple):
 
 def affordable_steps(like: History, *, every_step: bool) -> int:
     """Return the steps of all seeds together, for runs like these.  To measure ``every_step`` reads all samples."""
-    setup = setup_of(like)
-    problem = setup.problem
-    data = getattr(problem, "base", None) or problem  # of a sum
-    all_rows = getattr(data, "offsets", [problem.n * problem.d])[-1]  # without data, those of a Hessian
-    batch = getattr(data, "batch", None)
-    rows = (problem.n * batch if batch else all_rows) + (all_rows if every_step else 0)
-    work = rows * problem.d
-    samples = getattr(data, "A", None)
-    if samples is not None and hasattr(samples, "nnz") and samples.shape[1] == problem.d:
-        work = min(work, SPARSE_ENTRY * (rows * samples.nnz / all_rows + problem.n * problem.d))
-    return int(MAX_WORK / (work + (COMPILED_STEP if _is_compiled(like) else INTERPRETED_STEP)))
+    problem = setup_of(like).problem
+    if is_own(getattr(problem, "base", None) or problem):  # its cost is unknown, so it counts as a dense quadratic
+        per_step = Work(hessian=problem.n * problem.d**2).seconds(ON_ARRAYS)
+    else:
+        per_step = _seconds_per_step(like, every=1 if every_step else PRICED_STEPS)
+    return min(int(GENEROUS_SECONDS / per_step), MOST_STEPS[_is_compiled(like)])
 
 
 def rests_on_declarations(setup: Setup) -> bool:
@@ -79,8 +73,12 @@ def rests_on_declarations(setup: Setup) -> bool:
 
 def longest_tuned_run(trial: History) -> int:
     """Return the steps after which the tuner cuts a run of this experiment."""
-    per_step = RunCost(trial, (), "distance", every=PRICED_STEPS).seconds(Size(PRICED_STEPS, 1)) / PRICED_STEPS
+    per_step = _seconds_per_step(trial, every=PRICED_STEPS)
     return min(int(TUNED_RUN_SECONDS / per_step), MOST_TUNED_STEPS[_is_compiled(trial)])
+
+
+def _seconds_per_step(like: History, every: int) -> float:
+    return RunCost(like, (), "distance", every).seconds(Size(PRICED_STEPS, 1)) / PRICED_STEPS
 
 
 def _is_compiled(like: History) -> bool:
