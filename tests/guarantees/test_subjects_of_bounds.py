@@ -74,3 +74,46 @@ def test_the_steps_that_short_runs_ask_for_give_a_verdict(options):
     assert answers.verdict == "inconclusive" and f"would need {needed:,} steps" in words(answers)
     assert f"a test of it needs {needed:,} steps" in words(answers["seed=0"])
     assert vr.guarantee(e.replace(steps=needed)).verdict == "passed"
+
+
+def with_tuned_values(monkeypatch, **values):
+    tuned = TunedRuns(12, (12, 12), values, {"steps": 20, "every": 2, "seeds": 1, "seed": 0})
+    monkeypatch.setattr(pending, "_tune", lambda _: tuned)
+
+
+def test_a_bound_at_the_default_memory_rate_names_it_beside_the_tuned_one(monkeypatch):
+    with_tuned_values(monkeypatch, gamma=0.123, beta=0.136)
+    e = vr.Experiment("diana", "quadratic(n=2, d=4, mu=0.5)", compressor="randk(k=2, scaled=true)", seeds=2)
+    answers = vr.guarantee(e.replace(measure="distance", engine="numpy"), over={"method": ["diana"]}, tune=True)
+    assert "the memory rate beta = 0.5 (not the tuned 0.136)" in words(answers)
+
+
+@pytest.mark.parametrize(("method", "is_named"), [("gd", True), ("gd(lr=0.123)", False)])
+def test_a_short_caption_says_that_the_bounds_have_other_learning_rates(method, is_named, monkeypatch):
+    with_tuned_values(monkeypatch, gamma=0.123)
+    e = vr.Experiment("gd", "quadratic(n=2, mu=0.5)", measure="distance", engine="numpy")
+    answers = vr.guarantee(e, over={"method": [method]}, tune=True)
+    captions = (
+        answers.caption("steps", of="plot_errors", bounds=True, setup=False),
+        answers.caption(of="latex", setup=False),
+    )
+    assert ["their own learning rates" in caption for caption in captions] == [is_named] * 2
+    assert "their own learning rates" not in answers.caption("steps", of="plot_errors", setup=False)
+
+
+def test_the_alpha_of_a_split_and_that_of_a_method_are_told_apart():
+    problem = "logistic(samples=60, batch=4, shards=dirichlet, alpha=0.1)"
+    e = vr.Experiment("fedavg(lr=0.1)", problem, steps=4, **SMALL)
+    text = words(vr.guarantee(e, over={"method": ["fedavg(lr=0.1)"]}, prove=False))
+    assert "with the Dirichlet parameter 0.1." in text
+    assert "server learning rate alpha = 1 is an untuned default" in text
+
+
+def test_each_graph_gets_a_panel_if_one_cannot_hold_all_curves():
+    e = vr.Experiment("gossip_sgd(lr=0.1)", "quadratic(n=4, d=2)", topology="ring", steps=5, engine="numpy")
+    methods = [f"{name}(lr=0.1)" for name in ("gossip_sgd", "gradient_tracking", "exact_diffusion")]
+    for graphs, curves in ((["ring", "complete"], [6]), (["ring", "star", "complete"], [3, 3, 3])):
+        answers = vr.guarantee(e, over={"method": methods, "topology": graphs}, prove=False, jobs=1)
+        panels = answers.plot_errors(x="rounds").axes
+        assert [sum(len(line.get_xdata()) > 2 for line in panel.lines) for panel in panels] == curves
+    assert [panel.get_title() for panel in panels] == graphs

@@ -79,6 +79,11 @@ class Setting(NamedTuple):
         shared = self.of_task | self.of_network
         return tuple((name, self.typed(name)) for name in self.labels if name in shared)
 
+    def on_own_graph(self) -> Setting:
+        """Return it with its graph as a part of the task, if several methods are compared on each graph."""
+        has_graphs = {"method", "topology"} <= self.labels.keys()
+        return self._replace(of_task=self.of_task | {"topology"}) if has_graphs else self
+
     def typed(self, name: str) -> str:
         return self.labels[name].removeprefix(f"{name}=")
 

@@ -14,6 +14,7 @@ from verify_rates._experiment.runs import usual_number
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._support.lists import join_with_and
 from verify_rates.solvers._hyper.open_values import follows_sample, title_of, values_without_default
+from verify_rates.solvers.method import Method
 from verify_rates.theory._typeset.captions import format_value
 
 NEUTRAL = (0, 1)  # a weight or a rate with such a value switches its part of the step off
@@ -22,6 +23,12 @@ NEUTRAL = (0, 1)  # a weight or a rate with such a value switches its part of th
 def _defaults_of(experiment: Experiment) -> Mapping[str, object]:
     usual = values_without_default(experiment._method)
     return experiment._method.hyper._field_defaults | {name: usual_number(experiment, usual[name]) for name in usual}
+
+
+def with_title(method: Method, name: str) -> str:
+    """Return "the server learning rate alpha", since a problem may have an alpha too."""
+    title = title_of(method, name)
+    return name if title == name else f"the {title} {name}"
 
 
 def _switches(value: object, other: object) -> bool:
@@ -44,13 +51,21 @@ def list_surprises_of_bound(record: Record) -> list[str]:
     """Name the values of the bound that a reader would infer neither from the method nor from its tuned runs."""
     checked, replaced = record.bounded, list_replaced_defaults(record)
     of_runs = record.tuned.values if record.tuned else {}
-    return [
-        name
-        for name, value in checked.values.items()
-        if checked.has_bound
-        and name not in LEARNING_RATES
-        and (name in replaced or _switches(value, of_runs.get(name, value)))
-    ]
+
+    def is_surprise(name: str, value: object) -> bool:
+        tuned = of_runs.get(name, value)
+        has_two_defaults = name in record.setting.experiment._method.usual  # such as 0.5 and 1/(1 + omega)
+        return name in replaced or _switches(value, tuned) or (has_two_defaults and value != tuned)
+
+    values = checked.values if checked.has_bound else {}
+    return [name for name, value in values.items() if name not in LEARNING_RATES and is_surprise(name, value)]
+
+
+def has_bound_at_own_rate(record: Record) -> bool:
+    """Return whether the bound is for another learning rate than the tuned runs."""
+    of_runs = record.tuned.values if record.tuned else {}
+    of_bound = record.bounded.values if record.bounded.has_bound else {}
+    return any(of_runs[name] != of_bound[name] for name in of_runs.keys() & of_bound.keys() & set(LEARNING_RATES))
 
 
 def list_surprises_of_tuning(record: Record) -> list[str]:
@@ -66,12 +81,12 @@ def find_in_values_of_bound(record: Record) -> Iterator[Caveat]:
     experiment, of_runs = record.setting.experiment, record.tuned.values if record.tuned else {}
     phrases = []
     for name in list_surprises_of_bound(record):
-        value, title = record.bounded.values[name], title_of(experiment._method, name)
+        value = record.bounded.values[name]
         if of_runs.get(name, value) != value:
             other = f"tuned {format_value(of_runs[name])}"
         else:
             other = f"default {format_value(_defaults_of(experiment)[name])}"
-        phrases.append(f"{'' if title == name else f'the {title} '}{name} = {format_value(value)} (not the {other})")
+        phrases.append(f"{with_title(experiment._method, name)} = {format_value(value)} (not the {other})")
     if phrases:
         subject = "the bound is" if record.was_tuned else "the runs and the bound are"
         yield Caveat(Kind.VALUES_OF_BOUND, f"{subject} for {join_with_and(phrases)}")

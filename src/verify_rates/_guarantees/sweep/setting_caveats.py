@@ -23,6 +23,7 @@ from verify_rates._guarantees.report import (
     warn_of_one_seed,
 )
 from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.sweep.changed_values import with_title
 from verify_rates._guarantees.sweep.messages import typed_delta
 from verify_rates._guarantees.sweep.record import Record, Tuned
 from verify_rates._guarantees.sweep.standings import group_by_place, list_leaders_by_momentum
@@ -174,9 +175,9 @@ def _find_in_values(answer: Guarantee, setting: Setting, tuned: Tuned | None) ->
             continue
         usual, is_count = method.usual.get(name, default), name not in method._real_names
         if usual_number(setting.experiment, usual) != default and not is_idle:
-            untuned.append(f"{name} = {default:g} (where {usual} is usual)")
+            untuned.append(f"{with_title(method, name)} = {default:g} (where {usual} is usual)")
         elif name in undeclared or (default > 1 if is_count else default and name in may_matter):
-            untuned.append(f"{name} = {default:g}")  # the others only switch a part of the step off
+            untuned.append(f"{with_title(method, name)} = {default:g}")  # the others only switch a part of the step off
     if untuned:
         fact = f"{join_with_and(untuned)} {'is an untuned default' if len(untuned) == 1 else 'are untuned defaults'}"
         advice = f"; for tuning, give vr.method {declaring_line(method, undeclared)}" if undeclared and tuned else ""

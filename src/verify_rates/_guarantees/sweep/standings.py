@@ -84,8 +84,7 @@ def unit_of_budget(records: Sequence[Record]) -> str:
 def case_of(record: Record) -> Place:
     """Return what the rivals of one race share.  Several methods are compared on each graph, and not across them."""
     setting = record.setting
-    has_graphs = {"method", "topology"} <= setting.labels.keys()
-    return (*setting.place, ("topology", setting.typed("topology"))) if has_graphs else setting.place
+    return tuple(dict.fromkeys((*setting.place, *setting.on_own_graph().place)))
 
 
 def group_by_case(records: Sequence[Record]) -> dict[Place, list[Record]]:

@@ -61,6 +61,7 @@ class Task:
     constants: tuple[tuple[str, float], ...]
     details: tuple[str, ...]
     other_data: str
+    value_of_split: str = ""
 
     @classmethod
     def of(cls, experiment: Experiment) -> Task:
@@ -85,6 +86,7 @@ class Task:
             constants=tuple(constants.items()),
             details=(*_list_details(experiment, problem), *_name_other_options(problem, stated)),
             other_data="" if is_table else getattr(problem, "data_read", ""),
+            value_of_split=_name_value_of_split(problem),
         )
 
 
@@ -103,12 +105,8 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
         yield f"a batch size of {batch}"
     if experiment.accumulate not in (1, FULL_PASS):
         yield f"{experiment.accumulate} accumulated batches"
-    if getattr(problem, "shards", None) == "dirichlet":
-        yield f"the Dirichlet parameter {vars(problem)['alpha']:g}"
-    if getattr(problem, "shards", None) == "pathological":
-        yield f"{counted(vars(problem)['pieces'] or USUAL_PIECES, 'piece')} a worker"
-    if getattr(problem, "shards", None) == "similarity":
-        yield f"a similarity of {100 * vars(problem)['similarity']:g} %"
+    if of_split := _name_value_of_split(problem):
+        yield of_split
     if getattr(problem, "standardise", False):
         yield "standardised features"
     if held_out := getattr(problem, "_held_out_in_words", ""):
@@ -125,6 +123,15 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
         yield "a given starting point"
     if experiment.dtype is not None:
         yield f"arithmetic in {getattr(experiment.dtype, '__name__', experiment.dtype)}"
+
+
+def _name_value_of_split(problem: object) -> str:
+    split = getattr(problem, "shards", None)
+    if split == "dirichlet":
+        return f"the Dirichlet parameter {vars(problem)['alpha']:g}"
+    if split == "pathological":
+        return f"{counted(vars(problem)['pieces'] or USUAL_PIECES, 'piece')} a worker"
+    return f"a similarity of {100 * vars(problem)['similarity']:g} %" if split == "similarity" else ""
 
 
 def differ_only_by_shifts(problem: object) -> bool:
@@ -183,6 +190,12 @@ def describe_data(tasks: Sequence[Task]) -> str:
         names = dict.fromkeys(map(_describe_table, tables))
         phrases.insert(0, f"{join_with_and(names)}, {_describe_splits(tables)} {_count_workers(tables)}")
     return "; ".join(phrases)
+
+
+def describe_data_and_split(tasks: Sequence[Task]) -> str:
+    """Add the parameter of the split, unless it varies.  A caption has it among its details instead."""
+    (value, *others), data = {task.value_of_split for task in tasks}, describe_data(tasks)
+    return f"{data}, with {value}" if data and value and not others else data
 
 
 def list_shared_details(tasks: Sequence[Task]) -> list[str]:

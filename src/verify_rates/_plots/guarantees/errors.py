@@ -6,6 +6,7 @@ import itertools
 import math
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import nullcontext
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple
 
@@ -81,12 +82,23 @@ class _Panel(NamedTuple):
 def choose_units(x: Units, settings: Collection[Setting]) -> list[str]:
     """Return the axes, and refuse a figure with too many curves or panels."""
     first = next(iter(settings))
-    units = read_units(x, first)
-    if (curves := len({one.name_of_rival for one in settings})) > len(COLOURS):
-        raise UsageError(f"a panel has up to {len(COLOURS)} curves, not {curves}; vary fewer values.")
+    units, settings = read_units(x, first), _as_drawn(settings)
+    if (curves := _count_curves(settings)) > len(COLOURS):
+        advice = "vary fewer values, or leave the figure out"
+        raise UsageError(f"a panel of errors has up to {len(COLOURS)} curves, not {curves}; {advice}.")
     if (panels := len({_key_of_panel(one, unit) for unit in units for one in settings})) > MOST_PANELS:
         raise UsageError(f"a figure has up to {MOST_PANELS} panels, not {panels}; draw against rounds, or vary less.")
     return units
+
+
+def _count_curves(settings: Collection[Setting]) -> int:
+    return len({one.name_of_rival for one in settings})
+
+
+def _as_drawn(settings: Collection[Setting]) -> list[Setting]:
+    """If one panel cannot hold all methods on all graphs, each graph gets its own."""
+    is_crowded = _count_curves(settings) > len(COLOURS)
+    return [one.on_own_graph() if is_crowded else one for one in settings]
 
 
 def _idle_quantities(setting: Setting, unit: str) -> set[str]:
@@ -108,7 +120,9 @@ def errors_figure(
     xscale = xscale and found(xscale, ("linear", "log"), "scale")
     if bounds and not answers._has_proofs:
         raise UsageError("this result was made without proofs, so it has no bounds to draw.")
-    records, style = records_of(answers), canvas.style()
+    of_table, style = records_of(answers), canvas.style()
+    settings = _as_drawn([record.setting for record in of_table])
+    records = [replace(record, setting=setting) for record, setting in zip(of_table, settings, strict=True)]
     names = name_rivals(records)
     labels = {typed: no_formula(name) for typed, name in names.items()} | read_labels(names, style.get("labels"))
     for label in labels.values():
@@ -135,7 +149,7 @@ def errors_figure(
         caption = caption_of_errors(answers, records, units, style.get("labels"), bounds=bounds, setup=False)
         canvas.set_caption(figure, caption)
         with canvas.restyled(_remaining_style(names, labels)):
-            canvas.save(figure, path, {"rows": as_plain_rows(records)}, list(labels.values()))
+            canvas.save(figure, path, {"rows": as_plain_rows(of_table)}, list(labels.values()))
     return figure
 
 
