@@ -237,16 +237,16 @@ class Problem(abc.ABC):
     @cached_property
     @one_thread()
     def _global_constants(self) -> Constants | None:
-        found = self._constants_before_search()
-        return found and self._with_noise(found)
+        constants = self._constants_before_search()
+        return constants and self._with_noise(constants)
 
-    def _with_noise(self, found: Constants) -> Constants:
+    def _with_noise(self, constants: Constants) -> Constants:
         if isinstance(self, Family):
             first_checksums(self)
         if self.noise not in (*ADDITIVE, *HEAVY):
-            return found
+            return constants
         variance = self._heavy_variance() if self.noise in HEAVY else self.sigma2
-        return found._replace(sigma2_star=variance, sigma2_sup=variance)
+        return constants._replace(sigma2_star=variance, sigma2_sup=variance)
 
     def _heavy_variance(self) -> float:
         """Both kinds: ``d scale^2 tail/(tail-2)``, infinite for tails up to 2."""
@@ -380,8 +380,8 @@ class Family(Problem):
         has_test_data = not isinstance(options.get("held_out"), float | None)
         if not is_built_in or has_test_data or os.path.exists(str(options["data"])):
             return None
-        kept = ("constants", "_minimiser_error", "start", "_accumulates", "_as_given")
-        return partial(type(self), **options), (), {name: vars(self)[name] for name in kept if name in vars(self)}
+        computed = ("constants", "_minimiser_error", "start", "_accumulates", "_as_given")
+        return partial(type(self), **options), (), {name: vars(self)[name] for name in computed if name in vars(self)}
 
     @abc.abstractmethod
     def _data(self) -> dict[str, np.ndarray]:

@@ -38,11 +38,11 @@ class Range(NamedTuple):
 
 def find_faults(survey: Survey, assumed: Assumed) -> Iterator[str]:
     whose = "f" if assumed.is_pooled or survey.problem.n == 1 else "a worker's function"
-    for found in _measure(survey, assumed):
-        if assumed.L is not None and found.largest > (1 + SLACK) * assumed.L:
-            yield describe_fault("L", assumed.L, f"two gradients of {whose} show a curvature of {found.largest:.4g}")
-        if assumed.mu is not None and found.least < (1 - SLACK) * assumed.mu:
-            yield describe_fault("mu", assumed.mu, f"two gradients of {whose} show a curvature of {found.least:.4g}")
+    for measured in _measure(survey, assumed):
+        if assumed.L is not None and measured.largest > (1 + SLACK) * assumed.L:
+            yield describe_fault("L", assumed.L, f"two gradients of {whose} show a curvature of {measured.largest:.4g}")
+        if assumed.mu is not None and measured.least < (1 - SLACK) * assumed.mu:
+            yield describe_fault("mu", assumed.mu, f"two gradients of {whose} show a curvature of {measured.least:.4g}")
 
 
 def _measure(survey: Survey, assumed: Assumed) -> Iterator[Range]:
@@ -145,8 +145,8 @@ def _search(survey: Survey, is_pooled: bool, x: np.ndarray, steps: int) -> Range
     moves = [length * highest]
     if not survey.is_large or eigenvalues.min() < 0:
         moves += [length * lowest, survey.step * lowest]  # over a long way, rounding hides less of a small curvature
-    found = [_of_secant(survey, is_pooled, x, move, _gradients_after(survey, x, move)) for move in moves]
-    return Range(min(one.least for one in found), max(one.largest for one in found))
+    ranges = [_of_secant(survey, is_pooled, x, move, _gradients_after(survey, x, move)) for move in moves]
+    return Range(min(one.least for one in ranges), max(one.largest for one in ranges))
 
 
 def _of_secant(survey: Survey, is_pooled: bool, x: np.ndarray, moves: np.ndarray, after: np.ndarray) -> Range:

@@ -737,6 +737,19 @@ def test_a_users_wrong_declarations_are_refused(change, said):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("role", ["grad", "grads"])
+def test_a_users_gradient_may_reuse_its_array(role):
+    row, rows = np.empty(3), np.empty((2, 3))
+    functions = {
+        "grad": lambda i, x: np.multiply(2, x - CENTRES[i], out=row),
+        "grads": lambda X: np.multiply(2, X - CENTRES, out=rows),
+    }
+    f = make_problem(f"own_buffer_{role}", 2, 3, own_value, constants=OWN, **{role: functions[role]})
+    first, _ = f.grads(np.zeros(3)), f.grads(np.ones(3))
+    assert np.array_equal(first, -2 * CENTRES)
+
+
+@pytest.mark.slow
 def test_a_users_wrong_functions_and_names_are_refused():
     with pytest.raises(UsageError, match="slope"):
         make_problem("own_wrong", 2, 3, own_value, lambda X: 1.9 * (X - CENTRES), OWN)

@@ -77,14 +77,14 @@ class FirstToFinish:
 
     def warnings(self) -> Iterator[str]:
         """Yield what the runs lose of the slow workers' data."""
-        found = timing(self.workers)
-        if found.dropped:
+        simulated = timing(self.workers)
+        if simulated.dropped:
             yield (
-                f"Warning: {format_two_digits(100 * found.dropped)} % of the updates are older than "
+                f"Warning: {format_two_digits(100 * simulated.dropped)} % of the updates are older than "
                 f"tau = {self.workers.tau}, and are paid for but dropped."
             )
-        if absent := int(np.sum(found.shares == 0)):
+        if absent := int(np.sum(simulated.shares == 0)):
             yield f"Warning: the data of {counted(absent, 'slow worker')} never reach the model."
-        elif are_uneven(self.workers, found.shares):
-            percents = format_range((100 * found.shares).tolist(), format_two_digits)
+        elif are_uneven(self.workers, simulated.shares):
+            percents = format_range((100 * simulated.shares).tolist(), format_two_digits)
             yield f"Warning: fast workers' data weigh more, since a worker gives {percents} % of the updates."

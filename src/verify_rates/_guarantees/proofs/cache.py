@@ -38,9 +38,9 @@ def search_once(setup: Setup, of_run: ClassOfRun, question: object, search: Call
 
     ``question`` is plain data with all that steers the search, beside the run's class.
     """
-    found = _recall_or_search(setup, of_run, question, search)
-    require_fit(_bounds_in(found), setup)
-    return found
+    answer = _recall_or_search(setup, of_run, question, search)
+    require_fit(_bounds_in(answer), setup)
+    return answer
 
 
 def _recall_or_search(setup: Setup, of_run: ClassOfRun, question: object, search: Callable[[], Found]) -> Found:
