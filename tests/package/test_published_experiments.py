@@ -5,12 +5,16 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from idx_folders import write_idx_part
+from sklearn.datasets import load_digits
 
 import verify_rates as vr
+from verify_rates._guarantees.grid import read_settings
 from verify_rates.solvers.method import REGISTRY
 
 pytestmark = pytest.mark.slow
 SCRIPTS = Path(__file__).resolve().parents[2] / "examples" / "published"
+AT_FULL_SIZE = ("fedavg", "scaffold")
 
 
 @pytest.fixture(autouse=True)
@@ -20,7 +24,7 @@ def clean_catalogue():
 
 
 def read(name):
-    variables = runpy.run_path(SCRIPTS / f"{name}.py")
+    variables = runpy.run_path(str(SCRIPTS / f"{name}.py"))
     return variables["experiment"].replace(seeds=1, engine="numpy"), variables["over"]
 
 
@@ -35,9 +39,10 @@ def errors_at_equal_cost(drawn):
     return [np.interp(budget, costs, errors) for costs, errors in drawn]
 
 
-@pytest.mark.parametrize("name", ["ef21", "marina", "choco", "proxskip", "scaffold", "dgc"])
-def test_a_script_has_at_most_twelve_lines(name):
-    assert len([line for line in (SCRIPTS / f"{name}.py").read_text("utf-8").splitlines() if line]) <= 12
+@pytest.mark.parametrize("name", ["ef21", "marina", "choco", "proxskip", "dgc", *AT_FULL_SIZE])
+def test_a_script_is_short(name):
+    lines = [line for line in (SCRIPTS / f"{name}.py").read_text("utf-8").splitlines() if line]
+    assert len(lines) <= (15 if name in AT_FULL_SIZE else 12)
 
 
 def test_ef21_needs_the_fewest_bits_and_ef_stalls_at_its_learning_rate():
@@ -96,15 +101,36 @@ def rows_of(experiment, over):
     return vr.guarantee(experiment, over=over, prove=False, jobs=1).to_frame().itertuples()
 
 
+@pytest.fixture
+def digits_as_fashion_mnist(tmp_path, monkeypatch):
+    """The digits, enlarged to 28 by 28 pixels, stand in for the files that a reader downloads."""
+    digits = load_digits()
+    images = np.pad(np.kron(15 * digits.images, np.ones((3, 3))), ((0, 0), (2, 2), (2, 2)))
+    for part, rows in (("train", slice(600)), ("t10k", slice(600, 800))):
+        write_idx_part(tmp_path / "fashion-mnist", part, images[rows], digits.target[rows])
+    monkeypatch.chdir(tmp_path)
+
+
 @pytest.mark.exhaustive
-def test_scaffold_needs_fewer_rounds_than_fedavg_on_data_sorted_by_label():
+def test_fedavg_learns_more_slowly_with_two_pieces_for_each_client(digits_as_fashion_mnist):
+    experiment, over = read("fedavg")
+    iid, two_pieces = rows_of(experiment.replace(steps=72), over)
+    assert 0.2 < two_pieces.last_held_out_accuracy < iid.last_held_out_accuracy
+
+
+@pytest.mark.exhaustive
+def test_scaffold_needs_fewer_rounds_than_fedavg_on_data_sorted_by_label(digits_as_fashion_mnist):
     experiment, over = read("scaffold")
     del over["method"]["SGD"]
-    fedavg, scaffold = rows_of(
-        experiment.replace(samples=300, workers=10, sampled=2, steps=10, target="70%", seeds=3),
-        over | {"shards": ["label"]},
-    )
+    small = experiment.replace(workers=10, sampled=2, batch=12, steps=10, target="70%", seeds=3)
+    fedavg, scaffold = rows_of(small, over | {"similarity": ["0%"]})
     assert scaffold.tuned_rounds < fedavg.tuned_rounds
+
+
+def test_sgd_takes_all_rows_of_a_client_at_each_similarity(digits_as_fashion_mnist):
+    settings = read_settings(*read("scaffold"))
+    assert [one.experiment.accumulate for one in settings] == ["full"] * 3 + [1] * 6
+    assert [one.experiment.problem.similarity for one in settings] == [0, 0.1, 1] * 3
 
 
 def test_dgc_ends_between_dense_sgd_and_gradient_dropping():

@@ -6,6 +6,7 @@ import shutil
 from pathlib import Path
 
 import numpy as np
+from idx_folders import write_idx_part
 
 import verify_rates as vr
 
@@ -32,13 +33,9 @@ def write_files(folder):
 
 def _write_images(folder):
     """Random ones as IDX files, enough for 200 pieces."""
-    folder.mkdir()
     rng = np.random.default_rng(0)
     for part, count in (("train", 400), ("t10k", 20)):
-        for kind, shape, values in (("images", (count, 28, 28), 256), ("labels", (count,), 10)):
-            header = bytes([0, 0, 8, len(shape)]) + np.array(shape, ">u4").tobytes()
-            numbers = rng.integers(values, size=shape, dtype=np.uint8)
-            (folder / f"{part}-{kind}-idx{len(shape)}-ubyte").write_bytes(header + numbers.tobytes())
+        write_idx_part(folder, part, rng.integers(256, size=(count, 28, 28)), rng.integers(10, size=count))
 
 
 def variables_for(program):
