@@ -27,6 +27,7 @@ RELEASES = (
     "1.7.0",
     "1.8.0",
     "1.9.0",
+    "1.10.0",
 )
 SOLVED = 1e-5  # relative: two solves of one program, each rounded outwards
 ZERO = 1e-12  # a solver's value for a bound of 0

@@ -32,6 +32,7 @@ RELEASES = [
     "1.7.0",
     "1.8.0",
     "1.9.0",
+    "1.10.0",
 ]
 pytestmark = pytest.mark.parametrize("release", RELEASES)
 

@@ -30,7 +30,7 @@ NAMES = {
     ),
 }
 FILES = [(release, name) for release, names in NAMES.items() for name in names]
-LATER_RELEASES = ("a3d6f22", "1.0.0", "1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0", "1.6.0", "1.7.0", "1.8.0", "1.9.0")
+LATER_RELEASES = ("a3d6f22", *(f"1.{minor}.0" for minor in range(11)))
 IN_PRESENT_FORMAT = [(release, name) for release in LATER_RELEASES for name in NAMES["5d3a062"]]
 
 
