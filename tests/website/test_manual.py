@@ -33,7 +33,8 @@ WITH_OUTPUTS = [
     for name, text in PAGES.items()
     if name.startswith(("guides/", "reference/")) and "```text" in text and name not in (*GENERATED, *WITH_OWN_TESTS)
 ]
-TUNED = ("guides/asynchrony",)  # their times vary with the processor, so only the words and the winners count
+# Their times vary with the processor, so only the words and the winners count.
+TUNED = ("guides/asynchrony", "guides/tutorial")
 WITH_PROGRAMS = ("reference/methods", "reference/runs", "guides/rates")
 # A command or a program, and directly below it what it prints.
 EXAMPLE = re.compile(r"^(?:    verify-rates ([^\n]*)\n|```python\n([^`]*)```\n)\n```text\n([^`]*)```", re.MULTILINE)
