@@ -21,11 +21,12 @@ from verify_rates._tuning.question.plan import Plan
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.curves import Curve, running_mean
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import Runner
+from verify_rates._tuning.runs.runner import Convergence, Runner
 from verify_rates._tuning.runs.step_size_search import (
     Ending,
     Start,
     StepSizeSearch,
+    Tuned,
 )
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import FAMILIES
@@ -208,6 +209,23 @@ def test_a_run_that_passes_the_accuracy_before_its_delay_makes_it_diverge_has_no
     found = runs.search(Start(1.09, 30, is_close=True), 1000)
     assert found.gamma > 1
     assert 0.9 < runs.confirm(found).gamma <= 1
+
+
+def test_a_refined_step_size_must_repeat_its_refined_time():
+    """An error that hovers at the target arrives by luck.  If that does not repeat, a shorter step is measured."""
+
+    class Hovering(StepSizeSearch):
+        def run(self, gamma, horizon, *, fresh):
+            steps = math.inf if gamma > 1.3 else 1500 / gamma**1.5
+            if fresh and gamma > 1.2:
+                steps = 1850
+            return Convergence(steps, 0.01, False, [], None, steps)
+
+    task = Task(get_problem("quadratic(L=1, mu=0.1)"), convex=True, target=0.01)
+    runner = Runner(get_method("gd"), "distance", "mean", options={"engine": "numpy"})
+    runs = Hovering(runner, task, {}, 0.01)
+    confirmed = runs.confirm(Tuned(1.0, runs.run(1.0, 3000, fresh=False), 3000, Ending.REACHED))
+    assert confirmed.gamma == pytest.approx(2 ** (3 / 8 - 1 / 2)) and confirmed.convergence.steps < 1850
 
 
 @pytest.mark.slow

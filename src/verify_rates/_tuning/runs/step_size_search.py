@@ -154,6 +154,7 @@ class StepSizeSearch:
         is_short = steps <= SHORT_RUN and not self.fit_to_cost(steps).runner.is_dear
         if has_converged and (is_short or not self.is_random):
             found = self._refine(found)
+            steps = found.convergence.steps
 
         divisor = 1.0 if found.convergence.diverged else 2 ** self._halvings_to_stable(found)
         gamma = found.gamma / divisor
