@@ -228,6 +228,28 @@ def test_a_refined_step_size_must_repeat_its_refined_time():
     assert confirmed.gamma == pytest.approx(2 ** (3 / 8 - 1 / 2)) and confirmed.convergence.steps < 1850
 
 
+def test_without_convexity_far_shorter_steps_are_tried_before_longer_runs():
+    """As for CO2 on the sigmoid loss, higher errors part a plateau of long steps from the step sizes that arrive."""
+
+    class Parted(StepSizeSearch):
+        def run(self, gamma, horizon, *, fresh):
+            steps = 2 / gamma if gamma < 1 / 32 else math.inf
+            error = 0.05 if gamma == 1 else 0.1
+            return Convergence(steps if steps <= horizon else math.inf, error, False, [], None, steps)
+
+    task = Task(get_problem("quadratic(L=1, mu=0.1)"), convex=False, target=0.01)
+    runner = Runner(get_method("gd"), "grad_norm", "last", options={"engine": "numpy"})
+    found = Parted(runner, task, {}, 0.01).search(Start(1.0, 100, is_close=False), math.inf)
+    assert found.ending is Ending.REACHED and found.horizon == 200
+
+
+@pytest.mark.exhaustive
+def test_co2_arrives_on_the_sigmoid_loss_far_below_its_first_learning_rate():
+    task = {"problem": "sigmoid(data=digits_squares, lam=0.00005, batch=8)", "workers": 8, "accumulate": 1}
+    (study,) = vr.compare("co2(H=48, beta=0.5, tau=1)", latency="1ms", worst_case=False, **task).studies
+    assert study.points[0].tuned_steps < 2500
+
+
 @pytest.mark.slow
 def test_a_slow_run_is_not_taken_for_one_that_diverges():
     task = Task(get_problem("quadratic(L=1, mu=0.1)"), convex=True, target=0.01)

@@ -128,7 +128,7 @@ class StepSizeSearch:
         while True:
             climb = _StepSizeClimb(self.fit_to_cost(horizon), gamma, horizon)
             best_gamma, run = climb.best(is_close=start.is_close and not final_errors, again=bool(final_errors))
-            if math.isinf(run.steps) and _has_stalled([*final_errors, run.relative_error]):
+            if math.isinf(run.steps) and (climb.looks_far_below or _has_stalled([*final_errors, run.relative_error])):
                 best_gamma, run = climb.search_below_plateau(best_gamma)
             final_errors.append(run.relative_error)
 
@@ -280,6 +280,8 @@ class _StepSizeClimb:
     def __init__(self, search: StepSizeSearch, gamma: float, horizon: float) -> None:
         self.search = search
         self.is_dear = search.runner.is_dear
+        # Without convexity, higher errors can lie between a plateau of long steps and the step sizes that arrive.
+        self.looks_far_below = not (search.task.convex or self.is_dear)
         self.gamma = gamma
         self.horizon = horizon
         self.runs: dict[float, Convergence] = {}
@@ -298,7 +300,7 @@ class _StepSizeClimb:
             if run.steps < math.inf or run.relative_error < STALLED * known.relative_error:
                 return self.best(is_close=False, log_factor=log_factor)
             has_risen = run.relative_error > 1  # so this step is unstable, although a longer one is not
-            if run.relative_error > PLATEAU * known.relative_error and not has_risen:
+            if run.relative_error > PLATEAU * known.relative_error and not (has_risen or self.looks_far_below):
                 break
         return gamma, known
 
