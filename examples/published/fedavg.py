@@ -15,4 +15,4 @@ over = {"problem": {"IID": iid, "two pieces": two_pieces}}
 if __name__ == "__main__":
     checks = vr.guarantee(experiment, over=over, prove=False)
     print(checks)
-    checks.plot_errors("fedavg.png", x="rounds", ylim=(0.1, 0.9), width="page", caption=False)
+    checks.plot_errors("fedavg.png", x="rounds", width="page", caption=False)
