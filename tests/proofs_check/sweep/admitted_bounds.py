@@ -198,7 +198,8 @@ def solve(rate, rows, cones, charges):
         cost = of_start * charges[1].sum(0) + charges[:, 1].sum(0)
         matrices = sparse.csc_matrix((size - 1, size - 1)), cost[1:], sparse.csc_matrix(-rows[:, 1:]), rows[:, 0]
         found = clarabel.DefaultSolver(*matrices, cones, settings).solve()
-        if "Solved" not in str(found.status) or found.r_prim > 1e-7:
+        # A bound needs only feasible multipliers.  On some processors the solver stalls there, just before the optimum.
+        if str(found.status) not in ("Solved", "AlmostSolved", "NumericalError") or not found.r_prim <= 1e-7:
             break
         (_, below), start, *descents = np.maximum(charges @ [1, *found.x], 0).tolist()
         gains = [gain for _, gain in descents]
