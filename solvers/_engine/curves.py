@@ -81,21 +81,26 @@ class Stop:
         return record
 
 
-def _peaks(plan: Plan, differences: np.ndarray) -> np.ndarray:
-    """(quarters, trials) the largest differences, without the growth that a rising schedule explains."""
+def _quarters(plan: Plan, differences: np.ndarray) -> list[np.ndarray]:
+    """Split the differences (trials, records) in time, without the growth that a rising schedule explains."""
     steps = np.maximum(plan.records[: differences.shape[1]] - 1, 0)
     for name in plan.moving:
         largest = np.maximum.accumulate(np.abs(plan.table[:, plan.method.hyper._fields.index(name)]))[steps]
         differences = differences / np.where(largest > 0, largest / largest[-1], 1) ** 2
-    quarters = np.array_split(differences, min(4, len(steps)), axis=1)
-    return np.array([quarter.max(axis=1) for quarter in quarters])
+    return np.array_split(differences, min(4, len(steps)), axis=1)
+
+
+def _peaks(plan: Plan, differences: np.ndarray) -> np.ndarray:
+    """(quarters, trials) the largest differences."""
+    return np.array([quarter.max(axis=1) for quarter in _quarters(plan, differences)])
 
 
 def _grow_steadily(plan: Plan, differences: np.ndarray) -> np.ndarray:
     """For each trial, whether its differences grow by a factor in every step.
 
     They start at 0, and local steps let them grow by a power of t, so their size alone says nothing.
-    Heavy tails make a few trials look so by chance, so half of them must.
+    Heavy tails make a few trials look so by chance, so half of them must.  A round of random length can make one
+    record huge, so most of the last quarter must have grown too.
     """
     if differences.shape[1] < FEWEST_RECORDS:
         return np.zeros(len(differences), bool)
@@ -103,7 +108,8 @@ def _grow_steadily(plan: Plan, differences: np.ndarray) -> np.ndarray:
     before, last = np.log(peaks[2:] / peaks[1:3])
     doubles = (np.minimum(before, last) > math.log(2)) & (peaks[1] > 0)
     is_steady = last > np.minimum(STEADY * before, math.log(FAR_APART))
-    grows = doubles & is_steady & (peaks[3] > FAR_APART * peaks[0])
+    lasts = np.median(_quarters(plan, differences)[3], axis=1) > peaks[1]
+    grows = doubles & is_steady & lasts & (peaks[3] > FAR_APART * peaks[0])
     return grows & (np.mean(grows | np.isinf(peaks[3])) >= 1 / 2)
 
 

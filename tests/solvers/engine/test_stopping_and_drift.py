@@ -1,6 +1,7 @@
 """Runs that stop at an accuracy, running means, long queues, and workers that drift apart."""
 
 import json
+from types import SimpleNamespace
 from typing import NamedTuple
 
 import numpy as np
@@ -10,6 +11,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.solvers._engine import engine_choice, plan, streaming_engine
+from verify_rates.solvers._engine.curves import drift_apart
 from verify_rates.solvers._engine.run import make_plan, simulate
 from verify_rates.solvers.method import Method
 
@@ -160,6 +162,16 @@ def test_heavy_tails_are_no_drift():
     problem = "quadratic(n=4, d=2, noise=student, tail=1.5, scale=1)"
     run = vr.simulate("local_sgd", problem, {"gamma": 0.1, "H": 4}, steps=16, seeds=100, engine="numpy")
     assert not run.drifts
+
+
+def test_single_long_rounds_are_no_drift():
+    """These peaks are those of a run of Scaffnew that converges, and whose rounds have random lengths."""
+    plan = SimpleNamespace(models=["x"], moving=(), records=np.arange(40))
+    bursts = np.full(40, 0.2)
+    bursts[5::10] = 6.8, 5.2, 20, 850
+    final = {"x": np.ones((1, 2, 1))}
+    assert not drift_apart(plan, bursts[None], final).any()
+    assert drift_apart(plan, 1.2 ** np.arange(40)[None], final).all()
 
 
 @pytest.mark.slow
