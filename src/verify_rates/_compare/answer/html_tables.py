@@ -6,7 +6,7 @@ from collections.abc import Iterable, Sequence
 from html import escape
 
 from verify_rates._compare.answer import map_text, short_answer
-from verify_rates._compare.answer.map_choices import explain_choices, tabulate_choices
+from verify_rates._compare.answer.map_choices import explain_choices, tabulate_cell_choices, tabulate_choices
 from verify_rates._compare.answer.panels import Map, Panel, panels_of
 from verify_rates._compare.answer.races import Race, make_races
 from verify_rates._compare.answer.text import Sweep
@@ -44,8 +44,9 @@ def _tabulate_map(result: Map, panel: Panel) -> str:
 
 
 def _tabulate_choices(result: Map, row: Sequence[Panel]) -> str:
-    choices = tabulate_choices(result, row)
-    return f"{choices.html()}<p class=legend>{escape(explain_choices(result))}</p>" if choices else ""
+    in_cells, choices = tabulate_cell_choices(result, row[0]), tabulate_choices(result, row)
+    by_source = f"{choices.html()}<p class=legend>{escape(explain_choices(result))}</p>" if choices else ""
+    return (in_cells.html() if in_cells else "") + by_source
 
 
 def _table(header: Sequence[Sequence[str]], parts: Sequence[tuple[str, Rows]], legend: Sequence[str]) -> str:

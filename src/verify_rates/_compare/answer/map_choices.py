@@ -1,4 +1,4 @@
-"""DeCo-SGD's question as one table: the delay and the compression ratio that each source would choose."""
+"""What a map has chosen: the values in each cell, and the delay and the compression ratio that each source prefers."""
 
 from __future__ import annotations
 
@@ -15,6 +15,44 @@ from verify_rates._tuning.question.grid import Cell
 QUANTITIES = ("tau", "delta")
 CHOOSERS = {Source.RUNS: "runs", Source.MODEL: "prediction", Source.BOUND: "proof"}
 RULE = "DeCo's rule"
+BATCHES = "batches"
+
+
+def chosen_in_cells(panel: Panel) -> list[dict[str, float]]:
+    """Return the values that the panel's source has chosen for the fastest method in each cell.
+
+    They leave out the learning rate and the map's axes, and the accumulated batches if no cell has several.
+    """
+    chosen: list[dict[str, float]] = [{} for _ in panel.cells]
+    for index in panel.cells_with_time:
+        point, tuning = panel.points[index], panel.leader(index).tuning
+        settings, batches = {
+            Source.RUNS: (point.tuned_settings, point.tuned_batches),
+            Source.MODEL: (point.predicted_settings, point.predicted_batches),
+            Source.BOUND: (point.settings, point.batches),
+        }[panel.source]
+        free = [name for name in (tuning.settings if tuning else ()) if name not in panel.cells[index]]
+        chosen[index] = {name: settings[name] for name in free if name in settings} | {BATCHES: batches}
+    if all(values.get(BATCHES, 1) == 1 for values in chosen):
+        return [{name: value for name, value in values.items() if name != BATCHES} for values in chosen]
+    return chosen
+
+
+def tabulate_cell_choices(result: Map, panel: Panel) -> Table | None:
+    """Return a table in the map's shape, with a line for each chosen quantity; None if nothing was chosen."""
+    chosen = chosen_in_cells(panel)
+    names = list(dict.fromkeys(name for values in chosen for name in values))
+    if not names:
+        return None
+    *down, across = result.over
+    columns = result.over[across]
+    rows = []
+    for name in names:
+        for start in range(0, len(chosen), len(columns)):
+            tick = "".join(format_tick(axis, panel.cells[start][axis]) for axis in down)
+            cells = [format_setting(own[name]) if name in own else "-" for own in chosen[start : start + len(columns)]]
+            rows.append(["" if start else f"  {name}", tick, *cells])
+    return Table(["  chosen", " \\ ".join(result.over), *(format_tick(across, value) for value in columns)], rows)
 
 
 def tabulate_choices(result: Map, row: Sequence[Panel]) -> Table | None:

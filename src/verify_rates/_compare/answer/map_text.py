@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from string import ascii_uppercase
 
 from verify_rates._compare.answer.caveats import list_map_caveats
-from verify_rates._compare.answer.map_choices import explain_choices, tabulate_choices
+from verify_rates._compare.answer.map_choices import explain_choices, tabulate_cell_choices, tabulate_choices
 from verify_rates._compare.answer.notes import write_notes
 from verify_rates._compare.answer.panels import (
     Map,
@@ -265,6 +265,8 @@ def _lay_out_panels(result: Map, row: Sequence[Panel], is_short: bool) -> list[s
 
     lines = [line for block in (blocks[:1] if is_short else blocks) for line in block]
     ending = [] if is_short else list(map(wrapped, describe_other_accuracies(row)))
+    if is_short and (in_cells := tabulate_cell_choices(result, first)):  # the details have a line for each cell
+        ending += ["", *map(str, in_cells.folded(COLUMNS, labels=2))]
     if choices := tabulate_choices(result, row):
         ending += ["", str(choices), wrapped(explain_choices(result), "  ")]
     return [wrapped(heading_of(race_of(first))), *lines, wrapped("; ".join(legend_of_panel(first)), "  "), *ending]

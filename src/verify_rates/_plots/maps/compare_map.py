@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 from matplotlib.axes import Axes
@@ -14,6 +14,7 @@ from matplotlib.patches import Patch, Rectangle
 
 from verify_rates._compare.answer import map_text
 from verify_rates._compare.answer.figure_warnings import list_figure_warnings
+from verify_rates._compare.answer.map_choices import BATCHES, chosen_in_cells
 from verify_rates._compare.answer.panels import Map, Panel, Source, format_tick, panels_of
 from verify_rates._compare.answer.races import Split
 from verify_rates._plots import canvas
@@ -44,6 +45,8 @@ POINTS_AN_INCH = 19  # the size of a number that fits a cell, by the cell's widt
 RIVAL_GAP = 0.3  # cells, between the map and the rows of its rivals
 SHORT_TITLES = {"SGD with momentum": "Momentum"}
 TINT = 0.4  # of a winner's colour
+SYMBOLS = {"tau": r"$\tau$=", "delta": r"$\delta$=", "beta": r"$\beta$=", BATCHES: r"$\times$"}
+CHOICE_SIZE, CHOICE_HEIGHT = 0.8, 0.65  # of a line with a chosen value, relative to that with the time
 
 
 def map_figure(result: Map, width: float, only: str | None) -> Figure:
@@ -68,7 +71,7 @@ def map_figure(result: Map, width: float, only: str | None) -> Figure:
     note = textwrap.fill(" ".join([*warnings, _note(result, rows)]), round(LETTERS_AN_INCH * width))
     across = max(map(len, rows)) if width > house.NARROW else 1
     down = sum(math.ceil(len(row) / across) for row in rows)
-    cells_down = _shape(result)[0] + 1 + max(len(row[0].rivals) for row in rows)
+    cells_down = max(_shape(result)[0] * _cell_height(row) + 1 + len(row[0].rivals) for row in rows)
     panel_height = CELL_HEIGHT * cells_down + LINE_HEIGHT * (LINES_AROUND + (len(rows) > 1))
     figure = canvas.new_figure(width, down * panel_height + LINE_HEIGHT * (2 + (title + note).count("\n")))
     first = 1
@@ -102,12 +105,21 @@ def _note(result: Map, rows: Sequence[Sequence[Panel]]) -> str:
         sentences.append("Bold marks the fastest cell of a network, and those not clearly slower.")
     if any(row[0].is_recommended(index) for row in rows for index in row[0].marked):
         sentences.append("The recommended one has a frame.")
+    chosen = {name for row in rows for panel in row for values in chosen_in_cells(panel) for name in values}
+    if chosen:
+        batches = " (\N{MULTIPLICATION SIGN}: accumulated batches)" if BATCHES in chosen else ""
+        sentences.append(f"Under each time are the values chosen for it{batches}.")
     return " ".join([*sentences, "Each panel has its own learning rates.", map_text.describe_modelling(result)])
 
 
 def _shape(result: Map) -> tuple[int, int]:
     *down, across = map(len, result.over.values())
     return math.prod(down), across
+
+
+def _cell_height(row: Sequence[Panel]) -> float:
+    """Return the height of a cell, as a multiple of that of a time alone."""
+    return 1 + CHOICE_HEIGHT * max(len(values) for panel in row for values in chosen_in_cells(panel))
 
 
 def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inches: float) -> None:
@@ -122,22 +134,27 @@ def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inc
     colours = canvas.colour_map("YlGnBu")
     if len(panel.studies) == 1:
         axes.pcolormesh(np.ma.masked_invalid(seconds), cmap=colours, norm=scale)
+    chosen, line = chosen_in_cells(panel), 1 / _cell_height(row)
     for place, ((y, x), time) in enumerate(np.ndenumerate(seconds)):
         _fill_with_winners(axes, panel, place, (x, y))
         ink = canvas.ink_on(colours(scale(time))) if len(panel.studies) == 1 and math.isfinite(time) else "black"
         font = {"size": size, "color": ink, "weight": "bold" if place in panel.marked else "normal"}
         axes.text(
             x + 0.5,
-            y + 0.5,
+            y + 1 - line / 2,
             _format_cell(time / UNITS[unit]),
             font,
             ha="center",
             va="center_baseline",
             in_layout=False,
         )
+        for number, text in enumerate(_format_choices(chosen[place])):
+            height = y + 1 - line * (0.9 + CHOICE_HEIGHT * (number + 0.5))
+            small = {"size": CHOICE_SIZE * size, "color": ink}
+            axes.text(x + 0.5, height, text, small, ha="center", va="center_baseline", in_layout=False)
         if panel.is_recommended(place):
             axes.add_patch(Rectangle((x, y), 1, 1, fill=False, edgecolor=house.RED, lw=1.2, zorder=3, clip_on=False))
-    top = seconds.shape[0] + RIVAL_GAP + 1 + len(panel.rivals)
+    top = seconds.shape[0] + line * (RIVAL_GAP + 1 + len(panel.rivals))
     axes.set(xlim=(0, seconds.shape[1]), ylim=(0, top), yticks=[], frame_on=False)
     for axis, (name, values) in zip((axes.xaxis, axes.yaxis), reversed(list(result.over.items())), strict=False):
         ticks = [f"{100 * value:.3g} %" if name == "delta" else format_tick(name, value) for value in values]
@@ -151,7 +168,15 @@ def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inc
     axes.set_title(f"{TITLES[panel.source]}\nwall-clock time to target ({unit})", size=8)
     for place, rival in enumerate((panel.sgd, *panel.rivals)):
         own = np.reshape([panel.point_at(rival, index).tuned for index in range(seconds.size)], seconds.shape)
-        _draw_rival(axes, rival.title, own / UNITS[unit], seconds.shape[0] + RIVAL_GAP + place, size)
+        _draw_rival(axes, rival.title, own / UNITS[unit], seconds.shape[0] + line * (RIVAL_GAP + place), line, size)
+
+
+def _format_choices(values: Mapping[str, float]) -> list[str]:
+    """Write each chosen value, a compression ratio as a percentage."""
+    return [
+        SYMBOLS.get(name, no_formula(f"{name}=")) + (f"{100 * value:.3g}%" if name == "delta" else f"{value:.4g}")
+        for name, value in values.items()
+    ]
 
 
 def _format_cell(time: float) -> str:
@@ -167,20 +192,20 @@ def _format_cell(time: float) -> str:
     )
 
 
-def _draw_rival(axes: Axes, title: str, times: np.ndarray, y: float, size: float) -> None:
+def _draw_rival(axes: Axes, title: str, times: np.ndarray, y: float, height: float, size: float) -> None:
     """Draw a row above the map: a time for each column if the columns are the networks, and else the range of all."""
     if np.isnan(times).all():
         return
     columns = times.shape[1]
-    axes.add_patch(Rectangle((0, y), columns, 1, facecolor="0.92", edgecolor="white", lw=1))
+    axes.add_patch(Rectangle((0, y), columns, height, facecolor="0.92", edgecolor="white", lw=1))
     if len(np.unique(times)) > 1 and np.allclose(times, times[0], equal_nan=True):
         texts = {column + 0.5: _format_cell(time) for column, time in enumerate(times[0])}
         labels = [label.get_text() for label in axes.get_yticklabels()]
-        axes.set_yticks([*axes.get_yticks(), y + 0.5], [*labels, SHORT_TITLES.get(title, title)], size=size)
+        axes.set_yticks([*axes.get_yticks(), y + height / 2], [*labels, SHORT_TITLES.get(title, title)], size=size)
     else:
         texts = {columns / 2: f"{title}: {format_range(times[~np.isnan(times)].tolist(), _format_cell)}"}
     for x, text in texts.items():
-        axes.text(x, y + 0.5, text, size=size, ha="center", va="center_baseline", in_layout=False)
+        axes.text(x, y + height / 2, text, size=size, ha="center", va="center_baseline", in_layout=False)
 
 
 def _fill_with_winners(axes: Axes, panel: Panel, place: int, corner: tuple[int, int]) -> None:

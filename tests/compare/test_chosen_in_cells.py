@@ -1,0 +1,44 @@
+"""Each cell of a map names the values that were chosen for it."""
+
+import math
+
+from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.result import Basis, Point, Study, Tuning
+
+NETWORKS = {"latency": [0.1, 1.0], "bandwidth": [1e7, 1e9]}
+CELLS = [(50.0, 4, 0.0025, 1), (20.0, 1, 0.5, 1), (math.inf, 9, 0.1, 8), (30.0, 6, 1.0, 2)]
+
+
+def made_up(over, cells):
+    points = [
+        Point(
+            *(index, seconds, seconds, seconds, {"tau": tau, "delta": delta, "beta": 0.9}, 1.0),
+            tuned_batches=batches,
+            predicted=2 * seconds,
+            predicted_settings={"tau": tau + 10, "delta": delta},
+        )
+        for index, (seconds, tau, delta, batches) in enumerate(cells)
+    ]
+    tuning = Tuning(["tau", "delta"], [1, 2], "constant", False)
+    study = Study("M", "a problem", True, "it is solved", Basis.RUNS, "", points, title="M", tuning=tuning)
+    return Comparison("cell", [0, 1, 2, 3], "4 workers", [study], over=over, baselines=[study])
+
+
+def test_the_text_has_the_tuned_values_of_each_cell_with_a_time():
+    result = made_up(NETWORKS, CELLS)
+    table = "tau 100 ms 4 1 1 s - 6 delta 100 ms 0.0025 0.5 1 s - 1 batches 100 ms 1 1 1 s - 2"
+    assert table in " ".join(str(result).split())
+    assert "<td>0.0025</td>" in result._repr_html_()
+
+
+def test_each_panel_has_its_own_choices_under_the_time():
+    runs, predicted = ([text.get_text() for text in axes.texts] for axes in made_up(NETWORKS, CELLS).plot().axes)
+    assert runs[:4] == ["50", r"$\tau$=4", r"$\delta$=0.25%", r"$\times$1"]
+    assert predicted[:4] == ["100", r"$\tau$=14", r"$\delta$=0.25%", "40"]
+    assert r"$\tau$=9" not in runs
+
+
+def test_the_axes_of_a_map_are_no_choices():
+    result = made_up({"tau": [0, 2], "delta": [0.5, 1]}, [(10.0, 0, 0.5, 1)] * 4)
+    assert "tau \\ delta" in str(result) and "chosen  tau \\ delta" not in str(result)
+    assert not any("=" in text.get_text() for text in result.plot().axes[0].texts)
