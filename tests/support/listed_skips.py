@@ -3,15 +3,15 @@
 import pytest
 
 REASONS = (
-    # What a machine may lack.  CI installs the first three, and sets REQUIRE_LEAN, REQUIRE_TEX and REQUIRE_BROWSER.
+    # What a machine may lack.  CI installs the first four, and its variables REQUIRE_... make their tests fail.
     "needs Lean",
     "pdflatex is not installed",
     "chromium is not installed",
+    "SimGrid is not installed",
     "needs CuPy and a GPU",
     "needs AVX-512",
     "no node to run the page's script",
     "Perfetto's trace processor needs Node.js",
-    "SimGrid is not installed",
     "could not import 'torchft'",
     "could not import 'transformers'",
     "the cap on memory is Linux's",

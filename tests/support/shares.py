@@ -26,6 +26,8 @@ ALWAYS = (
     "theory/*checker*",
     "soundness/*",
     "fuzz/*",
+    "theory/timeline/test_simgrid.py",
+    "package/test_no_data_in_files.py",
     # Earlier releases.
     "compat/*",
     "*/test_released*",

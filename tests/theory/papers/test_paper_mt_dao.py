@@ -9,7 +9,7 @@ from verify_rates.problems import get_problem
 from verify_rates.solvers import method as registry
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.theory.papers import mt_dao
-from verify_rates.theory.papers.mt_dao import PLAIN, PSI_FULL, QUASI
+from verify_rates.theory.papers.mt_dao import PLAIN, QUASI
 
 ROUNDING = 1e-12  # forty contracting steps in double precision
 PROBLEM = get_problem("quadratic", n=3, d=5, zeta2_star=1.0, sigma2=0.5)
@@ -60,10 +60,6 @@ def test_periods_average_on_time():
     )
     together = [np.ptp(x, axis=0).max() < ROUNDING for x in made.states["x"][0]]
     assert [t for t, same in enumerate(together) if same] == [0, 1, 5, 9]  # after the steps 0, 4 and 8
-
-
-def test_the_paper_and_its_check_use_one_formula():
-    assert PSI_FULL == mt_dao.PSI_FULL
 
 
 BROKEN = [

@@ -28,7 +28,7 @@ from verify_rates.theory._timeline.tasks.events import EventWorld
 
 PYTHON = "/usr/bin/python3"
 WITNESS = Path(__file__).parent / "simgrid_witness.py"
-RTOL = 1e-9  # what the issue asks for; SimGrid rounds sizes to bytes (1e-12 s) and solves its shares to 1e-12
+RTOL = 1e-9  # SimGrid rounds sizes to bytes (1e-12 s) and solves its shares to 1e-12
 METHODS = [("gd", {}), *(("dd_ef_sgd", {"tau": tau}) for tau in (0, 3, 12)), ("local_sgd", {"H": 4}), ("acco", {})]
 
 
@@ -42,8 +42,9 @@ def there() -> bool:
 
 @pytest.fixture(autouse=True)
 def simgrid():
-    if not there() and os.environ.get("REQUIRE_ALL") != "1":
-        pytest.skip("SimGrid is not installed; apt-get install python3-simgrid")
+    if not there():
+        is_required = "1" in (os.environ.get("REQUIRE_SIMGRID"), os.environ.get("REQUIRE_ALL"))
+        (pytest.fail if is_required else pytest.skip)("SimGrid is not installed; apt-get install python3-simgrid")
 
 
 def replayed(cases):
