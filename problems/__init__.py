@@ -9,6 +9,7 @@ import pkgutil
 from typing import Any
 
 from verify_rates._support.lazy_imports import later
+from verify_rates._support.private_data import SAMPLE_OPTIONS, are_samples
 from verify_rates.errors import UsageError, found, nearest
 from verify_rates.problems import families
 
@@ -87,8 +88,10 @@ def _written(spec: str, more: dict[str, Any]) -> Any:
         )
     options = {key: option(text) for key, text in named.items()}
     for key, value in more.items():
-        if key in options and options[key] != value:
-            raise UsageError(f"problem {spec!r} and {key}={value!r} disagree on {key}; give it once.")
+        has_samples = key in SAMPLE_OPTIONS and are_samples(value)
+        if key in options and (has_samples or options[key] != value):
+            given_too = "the given samples" if has_samples else f"{key}={value!r}"
+            raise UsageError(f"problem {spec!r} and {given_too} disagree on {key}; give it once.")
     return get_problem(name, **options | more)
 
 

@@ -20,6 +20,7 @@ from verify_rates.problems._sums.terms import TERMS, Term, affine, root
 from verify_rates.problems._sums.zeros import ROUNDING, Zero, radius_of, residual_of, zero_of
 from verify_rates.problems.base import _LATER_NAMES, number
 from verify_rates.solvers._sums import Written, objective_of, terms_of
+from verify_rates.solvers._users_data import has_users_data
 from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.oracle import Constants
 from verify_rates.solvers.words import of_each_worker
@@ -82,6 +83,10 @@ class Sum:
             self._limit_heterogeneity(
                 number("zeta2_star", options.get("zeta2_star", 0.0), 0), [k for k in made if isinstance(made[k], str)]
             )
+
+    @property
+    def _has_users_data(self) -> bool:
+        return any(map(has_users_data, self.problems))
 
     def per_worker(self, name: str) -> bool:
         return name == self.first or of_each_worker(name)

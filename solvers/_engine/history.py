@@ -17,6 +17,7 @@ import numpy as np
 
 from verify_rates._support import views
 from verify_rates._support.plain_data import Plain
+from verify_rates._support.private_data import for_others
 from verify_rates.errors import found
 from verify_rates.solvers._caching.behaviour import Behaviour, behaviours_of
 from verify_rates.solvers._caching.copies import Recipe, packed
@@ -24,6 +25,7 @@ from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.arrival import accurate_from
 from verify_rates.solvers._losses import as_error, read_accuracy, rises
 from verify_rates.solvers._method_snapshot import Kept
+from verify_rates.solvers._users_data import warn_of_weights
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology
@@ -135,7 +137,7 @@ class History(Plain, Packed):
         if not isinstance(other, History):
             return NotImplemented
         first, second = (
-            (one.title, one.setup and one.setup.experiment, replace(one, settings={}).to_dict())
+            (one.title, one.setup and one.setup.experiment, replace(one, settings={}, setup=None).to_dict())
             for one in (self, other)
         )
         return first == second
@@ -220,8 +222,10 @@ class History(Plain, Packed):
         return views._assumptions(self, points, seconds)
 
     def to_dict(self) -> dict[str, object]:
-        """The fields and ``growing`` as plain data."""
-        data = Plain.to_dict(replace(self, setup=None, final=dict(self.final)))
+        """The fields and ``growing`` as plain data.  Given samples are named by their size and checksum."""
+        if self.setup:
+            warn_of_weights(self.setup.problem)
+        data = Plain.to_dict(replace(self, setup=None, final=dict(self.final), settings=for_others(self.settings)))
         del data["setup"], data["apart"]
         return data | {"growing": self.growing.tolist()}
 

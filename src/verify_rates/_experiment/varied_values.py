@@ -15,6 +15,7 @@ from verify_rates._experiment.record import is_schedule
 from verify_rates._pricing.axes import READERS, read_values
 from verify_rates._pricing.number_formats import format_quantity
 from verify_rates._pricing.values import as_numbers, as_values
+from verify_rates._support.private_data import SAMPLE_OPTIONS, are_samples
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import UsageError
 from verify_rates.solvers._data_paths import without_options
@@ -57,7 +58,8 @@ def former_label(name: str, value: object, label: str) -> str:
     """Return the label that version 1.7 gave this value.  Programs look their settings up by it."""
     if isinstance(value, bool):
         return f"{name}={value:d}"
-    return f"{name}={value}" if name == "network" else label
+    is_list_of_weights = name == "x0" and isinstance(value, list | tuple)
+    return f"{name}={value}" if name == "network" or is_list_of_weights else label
 
 
 def _is_one_value(name: str, given: Mapping[object, object]) -> bool:
@@ -156,11 +158,13 @@ def _text_of(name: str, value: object, place: int) -> str:
         method, own = split_pair(value)
         listed = ", ".join(f"{key}={'schedule' if is_schedule(number) else number}" for key, number in own.items())
         return f"{name_of(method)}({listed})"
-    if name == "data":
-        return os.fspath(value) if isinstance(value, str | os.PathLike) else f"set {place}"
+    if name.rpartition(".")[2] in SAMPLE_OPTIONS:  # a label stands in figures and tables
+        is_path = isinstance(value, str | os.PathLike)
+        return os.fspath(value) if is_path else f"set {place}" if name == "data" or are_samples(value) else str(value)
     if getattr(value, "__name__", "") == "<lambda>":
         return f"function {place}"
-    is_long = hasattr(value, "shape") and (len(str(value)) > MAX_LABEL or "\n" in str(value))
+    is_array = hasattr(value, "shape") or name == "x0"
+    is_long = is_array and (len(str(value)) > MAX_LABEL or "\n" in str(value))
     return f"number {place}" if is_long else name_of(value)
 
 

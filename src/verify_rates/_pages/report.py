@@ -37,8 +37,8 @@ from verify_rates._pages.methods import code_of, rule_of
 from verify_rates._pages.theorem_report import write_overview, write_statement
 from verify_rates._pages.worker_sampling import draws_workers, means_are_sampled, samples_by_p, sampling
 from verify_rates._plots.canvas import new_figure
-from verify_rates._support.folders import without_folders
 from verify_rates._support.plain_data import no_formula
+from verify_rates._support.private_data import for_others, without_samples
 from verify_rates.checks._attacks.orders import at_its_strictest
 from verify_rates.checks._base.ignored_symbols import letters_in_texts
 from verify_rates.checks._base.records import Json
@@ -63,7 +63,7 @@ from verify_rates.checks.reports.report import (
     tightness,
 )
 from verify_rates.checks.reports.result import Result
-from verify_rates.checks.reports.witness import stored_with_claim
+from verify_rates.checks.reports.witness import is_on_users_data, stored_with_claim
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers._tracing.latex import MEANINGS, Names, symbol
@@ -384,6 +384,8 @@ def _link(text: str, file: str, media_type: str, content: str) -> str:
 
 def _script(r: Result) -> str:
     try:
+        if is_on_users_data(r.witness or {}):
+            return "<p>The script lists gradients of your data, so only <code>check --witness-dir</code> writes it.</p>"
         link = _link("Save the script", "counterexample.py", "text/x-python", r.script())
     except (Unsupported, UsageError) as reason:
         return f"<p>There is no script; {escape(str(reason).rstrip('.'))}.</p>" if r.counterexample else ""
@@ -393,7 +395,9 @@ def _script(r: Result) -> str:
 def _replay(r: Result, files: str) -> str:
     """The witness itself.  It replays alone if it can state its claim."""
     content = stored_with_claim(r.claim, r.witness or {})
-    link = _link("Save the witness", "witness.json", "application/json", json.dumps(without_folders(content)))
+    if without_samples(content) != content:  # only the claim itself has them
+        content.pop("stated", None)
+    link = _link("Save the witness", "witness.json", "application/json", json.dumps(for_others(content)))
     if "stated" in content or r.claim.id in claims():
         files = ""
     elif not files:

@@ -25,8 +25,8 @@ from matplotlib.text import Text
 from matplotlib.typing import ColorType
 
 from verify_rates._plots import style_overrides, venue_styles
-from verify_rates._support.folders import without_folders
-from verify_rates._support.plain_data import no_formula, plain
+from verify_rates._support.plain_data import no_formula
+from verify_rates._support.private_data import for_others
 from verify_rates._support.views import _Style
 from verify_rates.errors import UsageError, found
 from verify_rates.theory._typeset.label_formulas import escape_around
@@ -262,7 +262,7 @@ def save(figure: Figure, path: str | Path | None, about: object, series: Sequenc
     if path is None:
         return
     field = NOTE_FIELDS.get(Path(path).suffix.lower())
-    metadata = {field: json.dumps(without_folders(plain(about)))} if field else None
+    metadata = {field: json.dumps(for_others(about))} if field else None
     if field is None:
         figure.savefig(path, dpi=FILE_DPI)
         return

@@ -12,9 +12,9 @@ from typing import Any
 
 import numpy as np
 
-from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import difference
+from verify_rates._support.private_data import for_others
 from verify_rates.errors import UsageError, whole
 from verify_rates.solvers.method import _BuiltIn
 
@@ -76,7 +76,7 @@ class Frame:
         """The first difference beyond the relative tolerance in one sentence; "" where there is none."""
         if self.name != other.name or self.columns.keys() != other.columns.keys():
             return "the columns have other names"
-        said, stored = (json.loads(json.dumps(without_folders(f.parameters))) for f in (self, other))
+        said, stored = (for_others(f.parameters) for f in (self, other))
         if told := difference(said, stored, rtol=rtol):
             return told
         for key, now in self.columns.items():

@@ -12,9 +12,9 @@ from typing import Any
 
 from verify_rates._plots import comparison, data
 from verify_rates._plots.data import Frame
-from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain
+from verify_rates._support.private_data import for_others
 from verify_rates._support.progress import doing, shown
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers.method import Method
@@ -217,7 +217,7 @@ def figures(
 
 def write(frame: Frame, folder: Path, venue: str = "neurips", **look: object) -> tuple[Path, ...]:
     """Draw one frame, write PDF, PNG and JSON, and return their paths."""
-    frame = replace(frame, parameters=without_folders(frame.parameters))
+    frame = replace(frame, parameters=for_others(frame.parameters))
     recipe = FIGURES[frame.name]
     settings = figure_plots.style(venue, recipe.wide, recipe.height)
     if look.get("width") is not None:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import no_formula
+from verify_rates._support.private_data import for_others
 from verify_rates.theory._timeline.line import TimeLine
 from verify_rates.theory._timeline.networks import AlongTrace
 from verify_rates.theory._timeline.shared_links import SharedTimeLine
@@ -93,7 +94,7 @@ def draw(
     axes.set_title(no_formula(title), fontsize=9)
     finish(figure)
     if path is not None:
-        figure.savefig(path, metadata={"Title": json.dumps(about or {})})
+        figure.savefig(path, metadata={"Title": json.dumps(for_others(dict(about or {})))})
     return figure
 
 

@@ -49,9 +49,9 @@ from verify_rates._pricing.axes import Range
 from verify_rates._pricing.settings import Settings
 from verify_rates._support import views
 from verify_rates._support.csv_text import as_csv
-from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
-from verify_rates._support.plain_data import Plain, plain
+from verify_rates._support.plain_data import Plain
+from verify_rates._support.private_data import for_others
 from verify_rates._tuning.question.grid import list_cells
 from verify_rates._tuning.ranking import tied
 from verify_rates.checks._processes import optional, tell
@@ -275,7 +275,7 @@ class Comparison(Plain, Packed):
         """
         kind = FORMAT_OF_MAP if self.over else FORMAT
         data = {"format": kind, "verdict": self.verdict, "objections": self.objections, **_fields_as_data(self)}
-        return without_folders(plain(data))
+        return for_others(data)
 
     @classmethod
     def from_dict(cls, data: Data) -> Comparison:

@@ -17,6 +17,7 @@ from typing import Any, SupportsFloat, cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import plain
+from verify_rates._support.private_data import without_samples
 from verify_rates._support.significant_digits import count_in_words, rounded
 from verify_rates.checks._base.declaration_checks import BROKEN
 from verify_rates.checks._base.records import Json, Values
@@ -270,7 +271,7 @@ def _problem_in_words(problem: Point) -> str:
 
 def _shown_value(value: object) -> str:
     if isinstance(value, Mapping):
-        return f"({_problem_in_words(value) or shown(value)})"
+        return f"({_problem_in_words(value) or shown(without_samples(dict(value)))})"
     if type(value) is int:
         return count_in_words(value, separator="")
     return rounded(value, 6) if isinstance(value, float) else f"{value}"

@@ -64,7 +64,7 @@ class Store:
     def put(self, key: str, result: Result) -> None:
         """Write the result; where the disk refuses, a warning, and the run goes on."""
         try:
-            write_atomically(self.path(key), json.dumps(result.to_json() | {"certificates": result.certificates}))
+            write_atomically(self.path(key), json.dumps(result._as_stored() | {"certificates": result.certificates}))
         except OSError as error:
             warning = f"the result of {result.claim.id} is not kept: {error.strerror or error}"
             warnings.warn(warning, StoreWarning, stacklevel=2)

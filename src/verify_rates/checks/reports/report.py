@@ -15,6 +15,7 @@ from verify_rates._support import views
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import answer_first, plain
+from verify_rates._support.private_data import for_others
 from verify_rates._support.screen import wrapped
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import SCHEMA_VERSION, TERM_BY_TERM, State, Verdict, kinds_in_words
@@ -178,7 +179,7 @@ class Report:
             "exit_code": self.exit_code,
             "claims": [result.to_json() for result in self],
         }
-        return without_folders(content)
+        return for_others(content)
 
     to_dict = to_json
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import plain
+from verify_rates._support.private_data import without_samples
 from verify_rates._support.views import Typeset
 from verify_rates.checks._attacks.points.record import Attack
 from verify_rates.checks._base.records import Json
@@ -144,6 +145,10 @@ class Result(Typeset):
         return self.witness
 
     def to_json(self) -> Json:
+        return without_samples(self._as_stored())
+
+    def _as_stored(self) -> Json:
+        """The same with the samples that a witness needs to be run again."""
         claim = self.claim
         return {
             "id": claim.id,

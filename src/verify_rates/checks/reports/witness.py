@@ -12,15 +12,16 @@ from types import FunctionType
 from typing import Any
 
 from verify_rates._support.calls import public_call
-from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import plain
+from verify_rates._support.private_data import for_others, is_name_of_samples
 from verify_rates.checks._base.declaration_checks import Broken
 from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import WORST_CASE, Check, Verdict, outcome
 from verify_rates.checks._by_runs.formula import check_formula
 from verify_rates.checks._theorem_functions.theorem import Theorem, collect_theorems
 from verify_rates.errors import UsageError
+from verify_rates.solvers._users_data import has_users_data
 from verify_rates.theory.claims import RELATIONS, Claim, Point, claims, collect
 
 with later():
@@ -31,7 +32,7 @@ with later():
     from verify_rates.checks._by_runs.moments import check_moments
     from verify_rates.checks._by_runs.parabolas import check_witness
     from verify_rates.checks._by_runs.plane.check import check_plane
-    from verify_rates.checks._by_runs.runs import measured, recipe
+    from verify_rates.checks._by_runs.runs import measured, problem_of, recipe
     from verify_rates.checks._by_runs.small.check import check_small
     from verify_rates.checks._by_worst_case.exact_evidence import check_worst_case, replay_instance
     from verify_rates.checks._theorem_functions.witness import repeat_witness
@@ -188,16 +189,30 @@ def replay(witness: Point | str | Path, claim: Claim | Theorem | None = None) ->
 
 
 def _with_local_data(witness: Json, claim: Claim, folder: Path) -> Json:
-    """A witness names its data without their folder.  They may be those of the claim's run, or lie beside it."""
+    """A witness may name its data by a checksum, or without their folder.
+
+    They are then those of the claim's run, or lie beside the witness.
+    """
     point: Json = witness.get("point", {})
-    match point:
-        case {"problem": {"data": data}} if not (isinstance(data, str) and data in datasets.EMBEDDED):
-            problems = [plain(dict(run.get("problem", {}))) for run in claim.runs]
-            local = [problem for problem in problems if without_folders(problem) == point["problem"]]
-            if isinstance(data, str) and any(map(os.path.exists, paths_in(str(folder / data)))):
-                local.insert(0, point["problem"] | {"data": str(folder / data)})
-            return witness | {"point": {**point, "problem": local[0]}} if local else witness
+    named = point.get("problem") if isinstance(point, dict) else None
+    if not isinstance(named, dict):
+        return witness
+    problems = [plain(dict(run.get("problem", {}))) for run in claim.runs]
+    local = [problem for problem in problems if for_others(problem) == named]
+    data = named.get("data")
+    is_file = isinstance(data, str) and data not in datasets.EMBEDDED
+    if is_file and any(map(os.path.exists, paths_in(str(folder / str(data))))):
+        local.insert(0, (local[0] if local else named) | {"data": str(folder / str(data))})
+    if local:
+        return witness | {"point": {**point, "problem": local[0]}}
+    for samples in filter(is_name_of_samples, named.values()):
+        raise UsageError(f"the witness needs {samples}; give the claim whose run has them, by --from or to vr.replay.")
     return witness
+
+
+def is_on_users_data(witness: Point) -> bool:
+    """Whether it is a run on the user's own samples or model.  Its script then lists their gradients."""
+    return witness.get("kind") == "run" and has_users_data(problem_of(witness["point"]["problem"]))
 
 
 def _replay_statement(witness: Json, given: Claim | Theorem | None) -> Replay:

@@ -22,6 +22,7 @@ from verify_rates._arguments.userfile import load_all, measure
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import answer_first, plain
+from verify_rates._support.private_data import without_samples
 from verify_rates._support.screen import in_columns
 from verify_rates.cli._common.options import AS_JSON, COUNT, DETAILS, FROM, NATURAL, OUTPUT
 from verify_rates.cli._common.output import print_json, print_table, say, writable
@@ -248,6 +249,8 @@ def _keep_witnesses(report: Any, folder: str | None, files: Sequence[str], shown
                 remark = _keep_script(r, path.with_suffix(".counterexample.py")) if folder else ""
             except OSError as e:
                 raise UsageError(f"cannot write the witness {str(path)!r}: {e.strerror or e}.") from None
+            if folder and without_samples(content) != content:
+                say(f"warning: {path} holds the samples of the claim's run, since its replay needs them.")
             given = f" --from {shlex.quote(source)}" if source and "stated" not in content else ""
             command = f"verify-rates replay {shlex.quote(str(path if folder else r.claim.id))}{given}"
             told.append(f"{remark}{r.claim.id} is refuted; replay it with: {command}")
@@ -265,6 +268,8 @@ def _keep_script(result: Result, path: Path) -> str:
     except Unsupported as reason:
         path.unlink(missing_ok=True)
         return f"Not written: {reason}. "
+    if witness.is_on_users_data(result.witness or {}):
+        say(f"warning: {path} lists the weights and the gradients of a run on your data.")
     return ""
 
 

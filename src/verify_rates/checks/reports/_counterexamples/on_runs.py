@@ -8,6 +8,7 @@ from functools import partial
 
 import numpy as np
 
+from verify_rates._support.private_data import without_samples
 from verify_rates.checks._base.mean_of_rounds import stride_of
 from verify_rates.checks._by_runs.runs import first_point, measure_from, problem_of, recipe
 from verify_rates.checks.reports._counterexamples.example import Example, ProblemText
@@ -89,7 +90,7 @@ def _in_words(plan: Plan, asked: Point) -> str:
         function = SCALAR[problem.name][0].format_map(vars(problem))
         functions = f"{function}, in dimension {problem.d}, from the distance {distance:.6g}"
     else:
-        options = (f"{name}={value}" for name, value in asked["problem"].items() if name != "name")
+        options = (f"{name}={value}" for name, value in without_samples(asked["problem"]).items() if name != "name")
         functions = f"the problem {problem.name}({', '.join(options)})"
     parts = [f"{workers_in_words(problem.n)} with {functions}"]
     if problem.stochastic:
