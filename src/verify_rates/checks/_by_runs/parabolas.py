@@ -96,21 +96,21 @@ def _admits_parabolas(setting: Setting) -> bool:
 
 def constants_of(claim: Claim, problem: Parabolas, point: Point | None = None) -> Numbers:
     """The letters of the problem, as far as the claim has them.  Its own assumptions may read those of a point."""
-    letters = problem.constants()
-    letters |= exact_letters_of(claim, problem)
+    of_problem = problem.constants()
+    of_problem |= exact_letters_of(claim, problem)
     if claim.assume:
-        known = letters | dict(point or {})
+        readable = of_problem | dict(point or {})
         for name, text in claim.lets.items():
             with suppress(NoLetter, *NO_VALUE):  # it needs a constant that is not known yet
-                known[name] = formula(text)(known)
-        letters |= _own_constants(claim, problem, known)
+                readable[name] = formula(text)(readable)
+        of_problem |= _own_constants(claim, problem, readable)
     for name in set(COMPRESSORS.values()) - {COMPRESSORS.get(claim.setting.compressor)}:
-        letters.pop(name, None)
+        of_problem.pop(name, None)
     if claim.setting.noise and "sigma2" not in claim.lets:
-        letters["sigma"] = math.sqrt(problem.sigma2)
+        of_problem["sigma"] = math.sqrt(problem.sigma2)
     if claim.initial in START_LETTER:
-        letters["V0"] = letters[START_LETTER[claim.initial]]
-    return letters
+        of_problem["V0"] = of_problem[START_LETTER[claim.initial]]
+    return of_problem
 
 
 def exact_letters_of(claim: Claim, problem: Parabolas) -> Numbers:
@@ -130,9 +130,10 @@ def _own_constants(claim: Claim, problem: Parabolas, values: Point) -> Numbers:
 
 def own_violation(claim: Claim, problem: Parabolas, values: Point) -> str:
     """Which of the claim's own constants may be false of the problem; empty if none is."""
-    actual = _own_constants(claim, problem, values)
+    of_problem = _own_constants(claim, problem, values)
     for name, assumption in claim.assume.items():
-        if not actual.get(name, math.inf) < math.inf or actual[name] > values[name] * (1 + RTOL_RUN):
+        is_known = of_problem.get(name, math.inf) < math.inf
+        if not is_known or of_problem[name] > values[name] * (1 + RTOL_RUN):
             return f"the problem is not known to meet the assumption {assumption.name}"
     exact = exact_letters_of(claim, problem).items()
     is_same = all(math.isfinite(value) and math.isclose(values.get(name, math.nan), value) for name, value in exact)
@@ -191,7 +192,7 @@ def needs_start(claim: Claim) -> bool:
     return "V0" in letters_in_texts(claim) or bool(without_start(claim))
 
 
-def _require_setting(claim: Claim, problem: Parabolas, actual: Mapping[str, float]) -> None:
+def _require_setting(claim: Claim, problem: Parabolas, of_problem: Mapping[str, float]) -> None:
     setting = claim.setting
     if setting.n not in ("any", problem.n):
         raise NotApplicable(f"the claim is about n = {setting.n}")
@@ -200,30 +201,34 @@ def _require_setting(claim: Claim, problem: Parabolas, actual: Mapping[str, floa
     if problem.zeta2_star and setting.shared_minimiser:
         raise NotApplicable("the workers have no common minimiser here")
     lossless = problem.sent == problem.scale == 1 and not problem.bias
-    in_class = COMPRESSORS[setting.compressor] in actual if setting.compressor else lossless
+    in_class = COMPRESSORS[setting.compressor] in of_problem if setting.compressor else lossless
     if not in_class:
         raise NotApplicable("the compressor is of another class")
 
 
-def _values(claim: Claim, problem: Parabolas, point: Point) -> Numbers:
-    """The letters at a point; NotApplicable if the problem does not meet what the claim assumes."""
-    actual = constants_of(claim, problem, point)
-    if not all(math.isfinite(actual.get(name, math.inf)) for name in (*claim.assume, *claim.exact_letters)):
+def _letters_of_claim(claim: Claim, problem: Parabolas, point: Point) -> Numbers:
+    """Return the values that the claim's letters have at a point.
+
+    The point may assume larger constants than the problem has.  NotApplicable if it assumes smaller ones.
+    """
+    of_problem = constants_of(claim, problem, point)
+    own_letters = (*claim.assume, *claim.exact_letters)
+    if not all(math.isfinite(of_problem.get(name, math.inf)) for name in own_letters):
         raise NotApplicable("the problem is not known to meet the claim's own assumption")
-    _require_setting(claim, problem, actual)
+    _require_setting(claim, problem, of_problem)
     if point.get("N", 1) > MAX_SCHEDULE and "t" in letters_in_texts(claim):
         raise TooLarge(f"a schedule has more than {MAX_SCHEDULE} steps")
-    finite = {name: value for name, value in actual.items() if math.isfinite(value)}
+    finite = {name: value for name, value in of_problem.items() if math.isfinite(value)}
     values = define(claim, finite | dict(point))
     if reason := impossible(values) or own_violation(claim, problem, values):
         raise NotApplicable(reason)
     assumed = letters_of(claim) - free_names(claim)
-    for name in sorted(assumed.intersection(UPPER_BOUNDS, actual, values)):
-        if actual[name] > values[name] * (1 + RTOL_RUN):
+    for name in sorted(assumed.intersection(UPPER_BOUNDS, of_problem, values)):
+        if of_problem[name] > values[name] * (1 + RTOL_RUN):
             raise NotApplicable(
-                f"the claim assumes {name} = {values[name]:.6g}, and the problem has {actual[name]:.6g}"
+                f"the claim assumes {name} = {values[name]:.6g}, and the problem has {of_problem[name]:.6g}"
             )
-    if reason := other_letter(claim, point, actual, actual | values):
+    if reason := other_letter(claim, point, of_problem, of_problem | values):
         raise NotApplicable(reason)
     return values
 
@@ -254,7 +259,7 @@ def check_parabolas(
     count(CHECK_SECONDS)
     require_parabolas(claim)
     problem.check()
-    values = _values(claim, problem, point)
+    values = _letters_of_claim(claim, problem, point)
     hyper = hyper_of(claim, values)
     steps = steps_of(claim, values)
     run = run_of(claim, problem, get_method(claim.method).hypers(**hyper), values, needs_start(claim))
@@ -386,13 +391,13 @@ def shorter_runs(claim: Claim, witness: Point) -> list[Check]:
 def run_of_witness(claim: Claim, witness: Point) -> Run:
     """What a witness runs."""
     problem, point = _problem_and_point(witness)
-    values = _values(claim, problem, point)
+    values = _letters_of_claim(claim, problem, point)
     return run_of(claim, problem, get_method(claim.method).hypers(**hyper_of(claim, values)), values, start=False)
 
 
 def values_of_witness(claim: Claim, witness: Point) -> Numbers:
     """The letters at a witness, with the constants of its problem."""
-    return _values(claim, *_problem_and_point(witness))
+    return _letters_of_claim(claim, *_problem_and_point(witness))
 
 
 def _problem_and_point(witness: Point) -> tuple[Parabolas, Numbers]:

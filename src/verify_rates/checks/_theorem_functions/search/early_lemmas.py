@@ -27,20 +27,19 @@ MOST_CALLS = 32  # of a lemma inside a loop
 def search_early_lemma(search: LocalSearch) -> None:
     """Sweep and climb on shortened runs, if that saves work."""
     runner, sizes = search.runner, moves.list_sizes(search.runner.choices)
+    # With all sizes at 1 a run is as cheap as it can be.  That is enough to compare its start with the whole of it.
     small: Case = {(name, ()): 1 for name in sizes}
     with suppress(UsageError):  # a lemma in a random branch ends some paths before an E that others reach
-        runner.end = search.name, 1
-        start = runner.attempt(small, SHORT_WORK, seeds=(1,), outcomes=0)
-        runner.end = None
+        with runner.stopping_at(search.name, call=1):
+            start = runner.attempt(small, SHORT_WORK, seeds=(1,), outcomes=0)
         if not start or runner.attempt(small, LEAST_SAVING * start.trial.work, seeds=(1,), outcomes=0):
             return
         while runner.spent < search.seconds and not search.aim.violation:
             draft = Finding(search.aim.statement, terms=search.aim.terms)
             short = replace(search, findings={search.name: draft}, seconds=runner.spent + search.seconds / 4)
-            runner.end = search.name, search.rng.choice((1, MOST_CALLS))
-            climb_bound(short, SHORT_WORK)
-            sweep_corners(short, [search.name], "any", dict.fromkeys(sizes, 1))
-            runner.end = None
+            with runner.stopping_at(search.name, call=search.rng.choice((1, MOST_CALLS))):
+                climb_bound(short, SHORT_WORK)
+                sweep_corners(short, [search.name], "any", dict.fromkeys(sizes, 1))
             if draft.violation:
                 _confirm_on_whole_run(search, draft.violation)
 

@@ -68,6 +68,15 @@ class Runner:
         self.namespaces = list({id(f.__globals__): f.__globals__ for f in functions}.values())
         self._files = {f.__code__.co_filename for f in functions}
 
+    @contextmanager
+    def stopping_at(self, lemma: str, call: int) -> Iterator[None]:
+        """Let the runs inside end once they have stated this lemma so many times."""
+        self.end = lemma, call
+        try:
+            yield
+        finally:
+            self.end = None
+
     def attempt(
         self, case: Case, limit: float, seeds: Sequence[int] = (), *, outcomes: int | None = None, shows: bool = False
     ) -> Evaluation | None:
