@@ -96,12 +96,8 @@ def _written(spec: str, more: dict[str, Any]) -> Any:
 
 
 def _checked(problem: Any) -> Any:
-    needed = ("name", "n", "d", "constants", "value", "grads")
-    # The class is asked first, since reading the constants may start the search for a minimiser.
-    missing = [a for a in needed if not (hasattr(type(problem), a) or hasattr(problem, a))]
+    needed = ("n", "d", "value", "grads")
+    missing = [a for a in needed if not hasattr(problem, a)]
     if missing:
-        raise UsageError(
-            "a problem needs name, n, d, constants, value and grads; "
-            f"{type(problem).__name__} lacks {', '.join(missing)}."
-        )
+        raise UsageError(f"a problem needs n, d, value and grads; {type(problem).__name__} lacks {', '.join(missing)}.")
     return problem

@@ -14,6 +14,7 @@ import numpy as np
 from verify_rates._support.calls import until_next_call
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
+from verify_rates.solvers._problem_kinds import has_terms, without_accumulation
 from verify_rates.solvers.oracle import Oracle
 
 with later():
@@ -24,12 +25,12 @@ NOT_DATA = ("start", "data", "held_out", "weights")  # nothing is kept of the fi
 
 def require_unedited(problem: Oracle) -> None:
     """UsageError for edited data.  A sum whose own terms have changed forgets what it has computed from them."""
-    single = getattr(problem, "single", problem)  # of accumulated gradients
+    single = without_accumulation(problem)
     if not type(single).__module__.startswith("verify_rates.problems."):
         return
-    if hasattr(single, "terms"):
+    if has_terms(single):
         _renew_sum(single)
-    for part in getattr(single, "problems", [single]):
+    for part in vars(single).get("problems", ()) if has_terms(single) else [single]:
         if type(part).__module__.startswith("verify_rates.problems.families."):
             _require_same_data(part)
 

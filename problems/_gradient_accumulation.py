@@ -20,6 +20,7 @@ from verify_rates.problems._rounding import up
 from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems._torch.problem import TorchProblem
 from verify_rates.problems.base import Family, Problem, number
+from verify_rates.solvers._problem_kinds import MeanOfGradients
 from verify_rates.solvers.oracle import Constants, Data, Oracle
 
 with later():
@@ -121,8 +122,10 @@ def _changed(problem: _Copied, **attributes: object) -> _Copied:
     return changed
 
 
-class Averaged:
+class Averaged(MeanOfGradients):
     """A problem that averages ``count`` gradients of another one, and is like that one in all else."""
+
+    single: Oracle
 
     def __init__(self, single: Oracle, count: int, constants: Constants) -> None:
         self.single = single

@@ -34,6 +34,7 @@ from verify_rates.problems._subgradients import (
     is_corner,
     subgradient_bound,
 )
+from verify_rates.problems._wrapped_problem import wrap_problem
 from verify_rates.problems.local import on_ball
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import repeats, shown
@@ -131,8 +132,7 @@ def check_constants(
     >>> vr.check_constants(vr.get_problem("quadratic", n=2, d=3))
     []
     """
-    if isinstance(problem, str):
-        problem = get_problem(problem)
+    problem = get_problem(problem) if isinstance(problem, str) else wrap_problem(problem)
     rng = rng or np.random.default_rng(0)
     _shapes(problem)
     where = list(_points(problem, rng, points))

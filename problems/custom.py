@@ -163,7 +163,7 @@ class Custom(Problem):
             if not is_overflow or np.all(x == self.start):
                 raise
             return np.full(shape, math.nan)
-        found = np.array(vectors(what, given, shape, None))  # the function may reuse its array in the next call
+        found = vectors(what, given, shape, None)
         if not np.isnan(found).any():
             return found
         may_diverge = overflows or math.isinf(self.declared.L) or np.abs(x).max() > _SAFE_IN_FLOAT32

@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from verify_rates.errors import UsageError, real
+from verify_rates.solvers._problem_kinds import has_terms
 
 if TYPE_CHECKING:
     import numpy as np
@@ -135,5 +136,5 @@ def usual_measure(problem: Oracle) -> str:
     """What a run records unless it is told otherwise."""
     if prefers_held_out(problem):
         return "held_out_loss"
-    is_sum = hasattr(problem, "terms")
+    is_sum = has_terms(problem)
     return "function_gap" if is_sum or math.isfinite(problem.constants.f_star[0]) else "loss"

@@ -12,6 +12,7 @@ from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.compressors import _refuse_schedule, get_compressor, low_rank
 from verify_rates.solvers.compressors._by_tensor import InFactors, InTiles
 from verify_rates.solvers.compressors._two_way import TwoWay, two_way
+from verify_rates.solvers.compressors._wrapped_compressor import wrap_compressor
 from verify_rates.solvers.compressors.blocks import BlockTopK, DctTopK
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor
@@ -26,7 +27,7 @@ def method_on(shapes: Shapes, method: Method, hyper: Hyper) -> Method:
 
 def compressor_on(shapes: Shapes, given: object, d: int, share: float | None = None) -> Compressor:
     """The compressor of a text or an object.  ``share`` replaces the k of one that works in tiles."""
-    flat = get_compressor(given, d) if isinstance(given, str) else given
+    flat = get_compressor(given, d) if isinstance(given, str) else wrap_compressor(given)
     if shapes and type(flat) in (BlockTopK, DctTopK):
         return InTiles(cast(BlockTopK, flat), shapes, _share_in(given) if share is None else share)
     if shapes and isinstance(flat, low_rank):
@@ -40,7 +41,7 @@ def compressors_on(shapes: Shapes, given: object, d: int) -> object:
     if given is not None and not two_way(given):
         _refuse_schedule(given)
     if not shapes or given is None:
-        return given
+        return wrap_compressor(given)
     if links := two_way(given):
         return TwoWay(compressor_on(shapes, links.uplink, d), compressor_on(shapes, links.downlink, d))
     return compressor_on(shapes, given, d)

@@ -13,6 +13,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers._chunks import dct_basis, largest_divisor
+from verify_rates.solvers._problem_kinds import first_problem
 
 Shapes = tuple[tuple[int, ...], ...]
 
@@ -96,7 +97,7 @@ def share_of_factor(shapes: Shapes, rank: int, is_left: bool) -> float:
 
 def shapes_of(problem: object) -> Shapes:
     """The shapes of a problem's tensors; there are none if its model is a plain vector."""
-    return getattr(getattr(problem, "base", None) or problem, "tensor_shapes", ())
+    return getattr(first_problem(problem), "tensor_shapes", ())
 
 
 def read_shapes(given: object, d: int) -> Shapes:

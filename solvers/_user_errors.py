@@ -8,6 +8,7 @@ import os
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from types import ModuleType
 from typing import Any
 
 from verify_rates._support.lazy_imports import later
@@ -107,12 +108,12 @@ def called(what: str, fn: Callable[..., Any], *args: Any, **named: Any) -> Any:
 
 
 def vectors(what: str, given: Any, shape: tuple[int, ...], at: np.ndarray | None) -> np.ndarray:
-    """Convert the result of a user's function to floats.
+    """Copy the result of a user's function, which may reuse its array in the next call, as floats.
 
     A wrong shape, or NaN at a moderate input ``at``, raises UsageError.
     """
     try:
-        found = np.asarray(given, dtype=np.float64)
+        found = np.asarray(given, dtype=np.float64).copy()
     except (TypeError, ValueError):
         raise UsageError(f"{what} must return numbers of shape {shape}, not {type(given).__name__}.") from None
     if found.shape != shape:
@@ -120,6 +121,11 @@ def vectors(what: str, given: Any, shape: tuple[int, ...], at: np.ndarray | None
     if at is not None and np.isnan(found).any() and np.abs(at).max(initial=0.0) <= MODERATE:
         raise UsageError(f"{what} returns NaN at the finite vector {shown(at)}.")
     return found
+
+
+def own_rows(what: str, given: object, shape: tuple[int, ...], xp: ModuleType) -> np.ndarray:
+    """The same for a run on any array library."""
+    return vectors(what, given, shape, None) if xp is np else 1 * xp.asarray(given)
 
 
 def repeats(what: str, first: Any, second: Any) -> None:

@@ -49,7 +49,10 @@ class Constants(NamedTuple):
 
 
 class Oracle(Protocol):
-    """A problem: ``f = mean_i f_i`` over n workers in dimension d, with its noise."""
+    """A problem: ``f = mean_i f_i`` over n workers in dimension d, with its noise.
+
+    A class of your own needs ``n``, ``d``, ``value`` and ``grads``, and ``constants`` for a bound.
+    """
 
     n: int
     d: int
@@ -120,7 +123,10 @@ class SumOracle(Oracle, Protocol):
 
 
 class Compressor(Protocol):
-    """A map ``R^d -> R^d`` with its class and its message size."""
+    """A map ``R^d -> R^d`` with its class and its message size.
+
+    A class of your own needs ``__call__``, ``constants`` and ``bits``.
+    """
 
     @property
     def name(self) -> str:

@@ -13,6 +13,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._assumed import curvature, declared, minimum, noise
 from verify_rates.problems._assumed.record import Assumed, describe_fault
 from verify_rates.problems._assumed.survey import SLACK, Survey, survey_of
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._worker_weights import weighted_mean
 from verify_rates.solvers.oracle import Oracle
 
@@ -37,7 +38,7 @@ def find_fault_of_letters(
     problem: Oracle, x0: np.ndarray, letters: Mapping[str, float | None], *, per_worker: bool
 ) -> str:
     """The same for the letters of a theorem or a claim.  Unless it is ``per_worker``, its L and mu are those of f."""
-    if hasattr(problem, "terms") and not getattr(problem, "base", None):  # its L may be a slope or a diameter
+    if has_terms(problem) and not problem.base:  # its L may be a slope or a diameter
         return ""
     known = {name: value for name, value in letters.items() if value is not None and math.isfinite(value)}
     is_convex = problem.constants.convex and 0 <= known.get("mu", -1) != problem.constants.mu_pl

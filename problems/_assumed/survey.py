@@ -18,6 +18,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._rounding import size_of_terms
 from verify_rates.problems.base import Family
+from verify_rates.solvers._problem_kinds import first_problem, has_terms
 from verify_rates.solvers._user_errors import called, is_own
 from verify_rates.solvers._worker_weights import weighted_mean
 from verify_rates.solvers.compressors._precision import BFLOAT16
@@ -56,8 +57,8 @@ class Survey:
 
     def __init__(self, problem: Oracle, x0: np.ndarray) -> None:
         self.problem, self.x0, self.constants = problem, x0, problem.constants
-        self.first = getattr(problem, "base", None) or problem
-        self.is_sum = hasattr(problem, "terms")
+        self.first = first_problem(problem)
+        self.is_sum = has_terms(problem)
         self.is_built_in = isinstance(self.first, Family) and not is_own(self.first)
         self._measured: dict[Hashable, object] = {}
 

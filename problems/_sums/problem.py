@@ -18,7 +18,9 @@ from verify_rates.problems._minimisers import minimiser_error
 from verify_rates.problems._sums.members import CLASSES, member, tilted
 from verify_rates.problems._sums.terms import TERMS, Term, affine, root
 from verify_rates.problems._sums.zeros import ROUNDING, Zero, radius_of, residual_of, zero_of
-from verify_rates.problems.base import _LATER_NAMES, number
+from verify_rates.problems._wrapped_problem import wrap_problem
+from verify_rates.problems.base import _LATER_NAMES, Family, number
+from verify_rates.solvers._problem_kinds import SumOfTerms
 from verify_rates.solvers._sums import Written, objective_of, terms_of
 from verify_rates.solvers._users_data import has_users_data
 from verify_rates.solvers._worker_weights import require_equal_workers
@@ -33,7 +35,7 @@ DIMENSION = 10  # where no term has its own
 MOST_ENTRIES = 10**7  # n d^2, the size of random members
 
 
-class Sum:
+class Sum(SumOfTerms):
     """The problem ``mean_i f_i + h + ...``.  Its ``grads``, L and mu are those of the first term;
     x* and f* are those of the sum.
 
@@ -94,7 +96,7 @@ class Sum:
     def _made(self, w: Written, families: list[str], get_problem: Callable[..., Any]) -> Any:
         """A problem, a user's term, or the name of what is built once the dimension is known."""
         if not isinstance(w.kind, str):
-            return w.kind if isinstance(w.kind, (Term, list)) else get_problem(w.kind)
+            return w.kind if isinstance(w.kind, (Term, list)) else wrap_problem(get_problem(w.kind))
         kind = found(w.kind, {*families, *TERMS, *CLASSES}, "problem, term or class")
         is_users_term = kind in _LATER_NAMES and kind in TERMS
         if kind in families and not is_users_term and (w.name == self.first or kind not in CLASSES):
@@ -319,7 +321,8 @@ def as_term(problem: Any, per_worker: bool = False) -> Term:
     """
     c = problem.constants
     L, mu, convex = (c.L_max, c.mu_min, c.mu_min >= 0) if per_worker else (c.L, c.mu, c.convex)
-    smooth = "quadratic" if problem.name in ("quadratic", "ridge") else "smooth_strongly_convex" if convex else "smooth"
+    is_quadratic = isinstance(problem, Family) and problem.name in ("quadratic", "ridge")
+    smooth = "quadratic" if is_quadratic else "smooth_strongly_convex" if convex else "smooth"
     kind = smooth if math.isfinite(L) else "strongly_convex" if convex else ""
     return Term(
         problem.name, kind, L, max(mu, 0.0), problem.value, lambda x: problem.grads(x).mean(axis=0), d=problem.d

@@ -22,9 +22,11 @@ from verify_rates._support.calls import public_call, until_next_call
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import UsageError
 from verify_rates.solvers._operators.declaration import Operator, built, own_fields
+from verify_rates.solvers._problem_kinds import has_terms, terms_in, without_accumulation
 from verify_rates.solvers._tracing.graph import Graph
 from verify_rates.solvers._tracing.side_effects import PACKAGE
 from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers._wrappers import Wrapper
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.oracle import Compressor, Oracle
 
@@ -74,6 +76,8 @@ class Part:
 
 def _with_own_logs(thing: object) -> object:
     """A user's object may log its calls in a list, which should end with those of their run."""
+    if isinstance(thing, Wrapper):
+        return thing._of(_with_own_logs(thing._given))
     if isinstance(thing, type) or type(thing).__module__.startswith(PACKAGE):
         return thing
     logs = {name: list(value) for name, value in getattr(thing, "__dict__", {}).items() if type(value) is list}
@@ -143,11 +147,11 @@ def _links(compressor: object) -> list[object]:
 
 
 def _has_own_code(problem: object) -> bool:
-    single = getattr(problem, "single", problem)  # of accumulated gradients
+    single = without_accumulation(problem)
     if is_own(problem) or is_own(single):
         return True
-    has_own_term = any(term.own for terms in getattr(single, "terms", {}).values() for term in terms)
-    return has_own_term or any(map(is_own, getattr(single, "problems", ())))
+    has_own_term = any(term.own for terms in terms_in(single).values() for term in terms)
+    return has_own_term or (has_terms(single) and any(map(is_own, vars(single)["problems"])))
 
 
 def _is_model(thing: object) -> bool:
@@ -157,7 +161,7 @@ def _is_model(thing: object) -> bool:
 
 def _probe_problem(problem: Oracle, d: int) -> Iterator[float]:
     generator = np.random.default_rng(0)
-    terms = [] if is_own(problem) else [term for each in getattr(problem, "terms", {}).values() for term in each]
+    terms = [term for each in terms_in(problem).values() for term in each]
     start = 0 if terms else getattr(problem, "start", 0)  # that of a sum is itself kept from its terms
     for move in MOVES[:1] if _is_model(problem) else MOVES:
         x = start + move * generator.standard_normal(d)

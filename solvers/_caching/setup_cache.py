@@ -22,6 +22,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._caching.behaviour import numbers_of_built_in
 from verify_rates.solvers._caching.code_digests import package_digest, stamp_of_step, versions
 from verify_rates.solvers._caching.result_cache import Kept
+from verify_rates.solvers._problem_kinds import has_terms, without_accumulation
 from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import Method, at
@@ -73,8 +74,8 @@ def _texts_of_step(method: Method, hyper: NamedTuple) -> Iterator[str]:
 def _texts_of_problem(problem: Oracle | None) -> Iterator[str]:
     if problem is None:
         return
-    single = getattr(problem, "single", problem)  # of accumulated gradients
-    has_own_code = is_own(single) or hasattr(single, "terms") or getattr(single, "runs_on_arrays", False)
+    single = without_accumulation(problem)
+    has_own_code = is_own(single) or has_terms(single) or getattr(single, "runs_on_arrays", False)
     if has_own_code or any(map(callable, vars(single).values())):
         raise _NoKey
     if (content := digest_of(problem)) is None:

@@ -35,6 +35,7 @@ from verify_rates.solvers._layouts import OnArrays
 from verify_rates.solvers._losses import Classifier, HasHeldOut, has_held_out
 from verify_rates.solvers._operators.builtin_operators import ThroughOperate, on_arrays
 from verify_rates.solvers._operators.declaration import BuiltIn
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._worker_weights import has_weights, require_equal_workers, weights_of
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import Method
@@ -412,7 +413,7 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
     @property
     def _with_samples(self) -> Oracle:
         """The problem, or the first term of a sum."""
-        is_sum = hasattr(self.problem, "terms")
+        is_sum = has_terms(self.problem)
         return (cast(SumOracle, self.problem).base if is_sum else None) or self.problem
 
     def loss_at(self, x: ndarray, held_out: bool) -> float:
@@ -443,7 +444,7 @@ class ArrayWorld(OnArrays, OnFactors, ThroughOperate):
 
     def gap(self, x: ndarray) -> float:
         self._check("gap", x, 1)
-        if not self._knows_f_star and not hasattr(self.problem, "terms"):
+        if not self._knows_f_star and not has_terms(self.problem):
             self.refuse("gap", f"f_star of {self.problem.name} is not known; measure loss instead")
         return self.problem.value(to_host(x)) - self.problem.constants.f_star[0]
 
@@ -478,7 +479,7 @@ class SumWorld(OnSums, ArrayWorld):
 
 def world_of(plan: Plan, seed: Seed, xp: ModuleType = np) -> ArrayWorld:
     """The world of one seed."""
-    is_sum = hasattr(plan.problem, "terms")
+    is_sum = has_terms(plan.problem)
     if is_sum and xp is not np:
         raise Unsupported("a run of a sum on this array library: its terms work on NumPy arrays; use engine='numpy'")
     gens, shared = generators(plan.n, *seed)

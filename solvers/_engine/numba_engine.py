@@ -68,6 +68,7 @@ from verify_rates.solvers._kernels.world import (
     world_at,
 )
 from verify_rates.solvers._losses import HasHeldOut, held_out_loss, loss
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._tracing.graph import Graph
 from verify_rates.solvers._tracing.measure import graphs_of
 from verify_rates.solvers._tracing.tracer import Untraceable
@@ -513,7 +514,7 @@ def take_over(
     plan: Plan, runs: list[Run], jobs: int | None, progress: Progress, stop: Stop | None = None
 ) -> tuple[list[Trial], dict[str, object]]:
     """Finish the trials in compiled code.  ``stop`` has their next pause, if they have paused before."""
-    if hasattr(plan.problem, "terms"):
+    if has_terms(plan.problem):
         raise Unsupported("a compiled run of a sum: its terms have no kernels; engine='numpy' runs it")
     if not hasattr(plan.problem, "compiled"):
         raise Unsupported(f"a compiled run of {plan.problem.name}: it has no kernel; engine='numpy' runs it")

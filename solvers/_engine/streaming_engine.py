@@ -25,6 +25,7 @@ from verify_rates.solvers._engine.arrays import TOO_MANY_FLIPS, ArrayState, Arra
 from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Seed
 from verify_rates.solvers._engine.tape import WORKER, Tape, Value
 from verify_rates.solvers._layouts import power_step
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.method import Method
@@ -50,7 +51,7 @@ _Recording = Callable[[ArrayState, "Recorder"], tuple[Sequence[Value], Sequence[
 
 def streams(plan: Plan) -> bool:
     """Whether the job is large and can be done worker by worker."""
-    if plan.d < MIN_DIMENSION or plan.n * plan.d < MIN_TOTAL_ENTRIES or hasattr(plan.problem, "terms"):
+    if plan.d < MIN_DIMENSION or plan.n * plan.d < MIN_TOTAL_ENTRIES or has_terms(plan.problem):
         return False
     if plan.method.shapes or has_weights(plan.problem) or plan.ages:
         return False

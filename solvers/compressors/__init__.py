@@ -26,6 +26,7 @@ from verify_rates.solvers._user_errors import called, reads, vectors
 from verify_rates.solvers.compressors import blocks as blocks  # registers them
 from verify_rates.solvers.compressors import common as common  # registers them
 from verify_rates.solvers.compressors._two_way import ONLY_ONE, TwoWay, two_way
+from verify_rates.solvers.compressors._wrapped_compressor import wrap_compressor
 from verify_rates.solvers.compressors.base import REGISTRY, BaseCompressor
 from verify_rates.solvers.method import home
 from verify_rates.solvers.oracle import Compressor
@@ -52,9 +53,10 @@ class _Custom(BaseCompressor):
     def rows(self, v: np.ndarray, gens: Sequence[np.random.Generator], xp: ModuleType) -> np.ndarray:
         host = v if xp is np else np.from_dlpack(v, device="cpu")
         what = f"compressor {self.name}"
-        out = [
+        # Each message is copied before the next is made, since the function may reuse its array.
+        out = (
             called(what, type(self).one, row.copy(), gen, *self._values) for row, gen in zip(host, gens, strict=False)
-        ]
+        )
         return xp.asarray(np.stack([vectors(what, m, row.shape, row) for m, row in zip(out, host, strict=True)]))
 
     def classes(self, d: int) -> dict[str, float]:
@@ -319,7 +321,7 @@ def get_compressor(spec: Any, d: int | None = None) -> Any:
     if isinstance(spec, type) and issubclass(spec, BaseCompressor):  # as the decorator returns it
         return _instance(spec, {})
     _refuse_schedule(spec)
-    needed = ("constants", "bits", "message_bits", "compiled", "__call__")
+    needed = ("constants", "bits", "__call__")
     if isinstance(spec, type) or not all(callable(getattr(spec, member, None)) for member in needed):
         raise UsageError(
             f"a compressor is a text such as 'topk(k=12)' or an object with {', '.join(needed)}, not {spec!r}."
@@ -341,7 +343,7 @@ def _of_each_link(spec: object, d: int | None) -> TwoWay[Compressor] | None:
     links = two_way(spec)
     if links is None:
         return None
-    return TwoWay(get_compressor(links.uplink, d), get_compressor(links.downlink, d))
+    return TwoWay(*(wrap_compressor(get_compressor(one, d)) for one in (links.uplink, links.downlink)))
 
 
 def _parsed(text: str, d: int | None) -> BaseCompressor:

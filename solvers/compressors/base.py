@@ -12,7 +12,7 @@ from typing import ClassVar
 import numpy as np
 
 from verify_rates._support.lazy_imports import later
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
 
 with later():
     from verify_rates.solvers._kernels import signatures
@@ -82,6 +82,8 @@ class BaseCompressor(ABC):
         if v.ndim != 2:
             raise UsageError(f"a compressor takes rows (n, d), not an array of {v.ndim} dimensions.")
         self.check(v.shape[1])
+        if not self.rows.__module__.startswith("verify_rates."):  # it may write on its rows, and reuse its array
+            return 1 * self.rows(1 * v, gens, xp)
         m = self.rows(v, gens, xp)
         return 1 * m if m is v else m  # a step may change either one in place
 
@@ -93,6 +95,8 @@ class BaseCompressor(ABC):
 
     def compiled(self) -> tuple[Callable[..., float], np.ndarray]:
         """``(kernel, params)``, the kernel of signature COMPRESS."""
+        if not hasattr(compressor_kernels, self.kernel or self.name):
+            raise Unsupported(f"a compiled run of {self.name}: it has no kernel; engine='numpy' runs it")
         params = np.array([float(getattr(self, f.name)) for f in fields(self)])
         return ready(getattr(compressor_kernels, self.kernel or self.name), signatures.COMPRESS), params
 

@@ -17,6 +17,7 @@ from verify_rates.solvers._user_errors import repeats, shown
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors._precision import Precision
 from verify_rates.solvers.compressors._rounding import precision_of_compressor
+from verify_rates.solvers.compressors._wrapped_compressor import wrap_compressor
 from verify_rates.solvers.oracle import Compressor
 
 LEVEL = 1e-6  # probability of accusing a compressor that keeps its word, all tests of one call together
@@ -95,6 +96,7 @@ def check_compressor(
     d = whole(d, "d", 1)
     if isinstance(compressor, type) or not hasattr(compressor, "constants"):
         compressor = get_compressor(compressor, d)
+    compressor = wrap_compressor(compressor)
     return _violations(compressor, d, precision_of_compressor(compressor, d), rng, kernel=kernel)
 
 

@@ -669,7 +669,7 @@ def test_points_and_generators_must_fit():
         f.grads(np.zeros(3), generators(3))
     with pytest.raises(UsageError, match="go with a problem's name"):
         get_problem(f, n=3)
-    with pytest.raises(UsageError, match="lacks name"):
+    with pytest.raises(UsageError, match="lacks n, d"):
         get_problem(object())
     assert get_problem(f) is f
 

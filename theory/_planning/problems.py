@@ -10,6 +10,7 @@ from verify_rates.errors import UsageError
 from verify_rates.problems._assumed.faults import find_fault_of_letters
 from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems.checks import _dependence, check_constants
+from verify_rates.solvers._problem_kinds import first_problem
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.oracle import Oracle
@@ -23,14 +24,14 @@ def require_plannable(problem: Oracle) -> None:
     if isinstance(problem, Sum) and list(problem.objective) != [problem.first]:
         raise UsageError(f"a plan compares methods for one smooth function; give one term of {problem.name} alone.")
     require_equal_workers(problem, "a plan")
-    own = getattr(problem, "base", problem)
+    own = first_problem(problem)
     if is_own(own) and (fault := next(iter(check_constants(own)), None) or _dependence(own)):
         raise UsageError(f"a plan cannot rest on the problem {own.name}: {fault}")
 
 
 def require_true_letters(problem: Oracle, letters: Mapping[str, float | None], *, per_worker: bool) -> None:
     """UsageError if the gradients of a built-in problem contradict a value.  A user's has had the spot checks."""
-    if is_own(getattr(problem, "base", problem)):
+    if is_own(first_problem(problem)):
         return
     if fault := find_fault_of_letters(problem, np.zeros(problem.d), letters, per_worker=per_worker):
         raise UsageError(f"a plan cannot rest on the problem {problem.name}: {fault}.")

@@ -12,6 +12,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers._hyper.learning_rate import with_gamma
 from verify_rates.solvers._specs import option, split_spec
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import REGISTRY, Method, get_method
 
 with later():
@@ -108,6 +109,10 @@ def sparsifier_at(delta: object, like: object, method: Method, d: int | None = N
     share = read_share(delta, "delta")
     if not 0 < share <= 1:
         raise UsageError(f"delta is the compression ratio k/d, above 0 and at most 1, not {delta!r}.")
+    if not isinstance(like, str) and is_own(like):  # whatever its name, it is not our sparsifier
+        raise UsageError(
+            "delta is the share that a built-in sparsifier keeps; leave it out beside your own compressor."
+        )
     kind = (method.compressor or "topk") if str(like) in ("None", "identity") else str(like)
     name, unnamed, options = split_spec(kind, "compressor")
     if name not in SPARSIFIERS or len(unnamed) > 1:

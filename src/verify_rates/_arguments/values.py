@@ -36,10 +36,12 @@ with later():
     from verify_rates.problems._edits import as_edited
     from verify_rates.problems._idle_options import warn_of_idle_options
     from verify_rates.problems._known_constants import global_constants
+    from verify_rates.problems._wrapped_problem import wrap_problem
     from verify_rates.solvers._models import compressors_on
     from verify_rates.solvers._tensors import shapes_of
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.compressors._two_way import two_way
+    from verify_rates.solvers.compressors._wrapped_compressor import wrap_compressor
     from verify_rates.theory import _sums as sums
     from verify_rates.theory._notation import schedules
     from verify_rates.theory._notation.numbers import number as evaluated
@@ -262,6 +264,9 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
             given = _with_network(given)
         if isinstance(given.get("compressor"), type):  # as vr.compressor returns it
             given["compressor"] = get_compressor(given["compressor"])
+        for name, wrap in (("problem", wrap_problem), ("compressor", wrap_compressor)):
+            if not isinstance(given.get(name), str | Mapping | None):
+                given[name] = wrap(given[name])
         _read_learning_rate(given)
         as_typed = given
         given = {name: float(value) if isinstance(value, Default) else value for name, value in given.items()}

@@ -19,6 +19,7 @@ from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._gradient_accumulation import total_samples
 from verify_rates.solvers._engine.history import History
+from verify_rates.solvers._problem_kinds import first_problem
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.compressors._two_way import TwoWay
@@ -151,8 +152,8 @@ class Meter:
     def _epochs_per_step(self) -> float:
         """The gradients of single samples that all workers evaluate in a step, over the number of samples."""
         setup = self._setup
-        problem = self._history.experiment.problem  # without its accumulation, which the clock counts
-        problem = getattr(problem, "base", None) or problem
+        problem = self._history.experiment._problem  # without its accumulation, which the clock counts
+        problem = first_problem(problem)
         batch, operations = getattr(problem, "batch", None) or 0, set(every_word(setup.method, self._hyper))
         is_sampling = getattr(problem, "stochastic", True) and operations & STOCHASTIC_OPERATIONS
         samples = total_samples(problem)

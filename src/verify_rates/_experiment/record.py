@@ -38,10 +38,12 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest, whole
 from verify_rates.problems._gradient_accumulation import accumulated, batches_of_full_pass, is_noisy, with_full_passes
 from verify_rates.problems._idle_options import warn_of_idle_options
+from verify_rates.problems._wrapped_problem import wrap_problem
 from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.preparation import Delays, Measures
 from verify_rates.solvers._hyper.learning_rate import with_gamma
 from verify_rates.solvers._losses import rises
+from verify_rates.solvers._wrappers import unwrapped
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.oracle import Oracle
 
@@ -176,12 +178,13 @@ class Experiment(views._Experiment, Packed):
             raise nearest(name, method.hyper._fields, f"hyper-parameter of {method.name}")
         read["hyper"] = Frozen({name: value for name, value in hyper.items() if value is not None})
 
-        read["problem"] = problem = read_problem(self.problem, self.workers, data)
+        read["problem"] = unwrapped(read_problem(self.problem, self.workers, data))
+        problem = self._problem
         read |= {"workers": problem.n, "network": read_network(self.network, problem)}
         read["target"] = read_target(self.target) if self._has_target else self.target
         read_delta(read, problem.d)
         read |= {name: _own_copy(read[name]) for name in ("topology", "delays", "seeds")}
-        read["compressor"] = parts.hold_compressor(self.compressor, problem.d)
+        read["compressor"] = parts.hold_compressor(unwrapped(self.compressor), problem.d)
         read["topology"] = parts.hold_topology(self.topology, problem.n)
         read["arrival"] = found(self.arrival, ARRIVALS, "arrival")
         read["steps"] = None if self.steps is None else whole(self.steps, "steps", 1)
@@ -343,9 +346,10 @@ class Experiment(views._Experiment, Packed):
     def _method(self) -> Method:
         return cast(Method, self.method)
 
-    @property
+    @cached_property
     def _problem(self) -> Oracle:
-        return self.problem
+        """The problem as the package reads it.  ``problem`` is the user's own object."""
+        return wrap_problem(self.problem)
 
     @property
     def _has_target(self) -> bool:

@@ -22,6 +22,7 @@ from verify_rates.checks._base.accuracy import (
 )
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
+from verify_rates.solvers._problem_kinds import first_problem
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._lyapunov.proof.rate_program import Take
@@ -181,7 +182,7 @@ def roughness_of(problem: Oracle) -> tuple[float, float]:
 
     Over so short a step, the second difference of a smooth function in float64 is about 1e-12 of its size.
     """
-    problem = getattr(problem, "base", None) or problem  # of a sum
+    problem = first_problem(problem)
     if not is_own(problem) or (x_star := problem.constants.x_star) is None:
         return 0.0, 0.0
     moves = SHORT_STEP * _size_of_minimiser(problem) * np.random.default_rng(0).standard_normal((PROBES, problem.d))

@@ -26,6 +26,7 @@ from verify_rates._support.plain_data import Plain
 from verify_rates._support.progress import shown
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.topologies.fixed_graphs import Topology
@@ -97,7 +98,7 @@ def measured_assumptions(history: History, points: int, seconds: float) -> Measu
         raise UsageError("measured assumptions need a history that vr.simulate has made in this process.")
     setup = history.setup.as_it_ran()
     setup._require_unchanged()
-    if hasattr(setup.problem, "terms"):
+    if has_terms(setup.problem):
         raise Unsupported("measured assumptions of a sum: its terms have classes of their own; see vr.guarantee")
     require_equal_workers(setup.problem, "measured assumptions")
     estimates = list(along(history, setup, whole(points, "points", 1)))

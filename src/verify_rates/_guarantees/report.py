@@ -84,7 +84,7 @@ def find_in_task(answer: Guarantee, delta: float | None = None) -> list[caveats.
     """Return the caveats on the data and the compressor.  ``delta`` is the ratio that a sweep has asked for."""
     if (setup := answer.history.setup) is None:
         return []
-    problem, typed = answer.experiment.problem, answer.experiment.compressor
+    problem, typed = answer.experiment._problem, answer.experiment.compressor
     found = [*caveats.find_in_data(problem), *_find_idle_start(answer.history, setup)]
     if type(typed) is str and isinstance(setup.compressor, Sparsifier):
         messages = Messages.of(typed, problem.d)

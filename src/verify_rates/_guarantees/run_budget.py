@@ -22,6 +22,7 @@ from verify_rates.solvers._engine.costs import ON_ARRAYS, Work
 from verify_rates.solvers._engine.engine_choice import expected_seconds
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS, RECORDS_OF_A_MODEL, Delays, make_plan
+from verify_rates.solvers._problem_kinds import first_problem, terms_in
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import is_own
@@ -49,7 +50,7 @@ class Size(NamedTuple):
 def affordable_steps(like: History, *, every_step: bool) -> int:
     """Return the steps of all seeds together, for runs like these.  To measure ``every_step`` reads all samples."""
     problem = setup_of(like).problem
-    if is_own(getattr(problem, "base", None) or problem):  # its cost is unknown, so it counts as a dense quadratic
+    if is_own(first_problem(problem)):  # its cost is unknown, so it counts as a dense quadratic
         per_step = Work(hessian=problem.n * problem.d**2).seconds(ON_ARRAYS)
     else:
         per_step = _seconds_per_step(like, every=1 if every_step else PRICED_STEPS)
@@ -62,10 +63,10 @@ def rests_on_declarations(setup: Setup) -> bool:
     Spot checks can miss a wrong constant, such as the mu of one flat direction.  The runs are then the last guard.
     """
     problem = setup.problem
-    terms = (term for of_workers in getattr(problem, "terms", {}).values() for term in of_workers)
+    terms = (term for of_workers in terms_in(problem).values() for term in of_workers)
     words = every_word(setup.method, at(setup.method.hypers(**setup.hyper), 0))
     return (
-        any(map(is_own, [problem, getattr(problem, "base", None), *_compressors_of(setup)]))
+        any(map(is_own, [first_problem(problem), *_compressors_of(setup)]))
         or any(term.own for term in terms)
         or ("operate" in words and not setup.method.program.ours)
     )

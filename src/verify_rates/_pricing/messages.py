@@ -22,6 +22,7 @@ from verify_rates.solvers._tensors import Shapes
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.compressors import get_compressor
 from verify_rates.solvers.compressors._by_tensor import InTiles
+from verify_rates.solvers.compressors._wrapped_compressor import wrap_compressor
 from verify_rates.solvers.compressors.base import BaseCompressor
 from verify_rates.solvers.compressors.blocks import BlockTopK, SampledTopK
 from verify_rates.solvers.compressors.common import RandK, TopK
@@ -71,7 +72,7 @@ class Messages:
                 # A placeholder makes the text valid.  `at` sets the real k.
                 options = ["k=1", *(f"{key}={value}" for key, value in named.items())]
                 given = f"{name}({', '.join(options)})"
-        compressor = get_compressor(given, d)
+        compressor = wrap_compressor(get_compressor(given, d))
         compressor.constants(d)  # it refuses a k above d
 
         # On a small problem k is rounded.  The intended delta shows on a wide model.

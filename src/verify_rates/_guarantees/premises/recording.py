@@ -14,6 +14,7 @@ import numpy as np
 
 from verify_rates.solvers._engine.arrays import ArrayWorld, world_of
 from verify_rates.solvers._engine.plan import Plan
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.words import of_each_worker
 
@@ -65,7 +66,8 @@ class RecordingWorld(ArrayWorld):
         problem, usual = plan.problem, world_of(plan, (0, 0))
         parts = {one.name: getattr(usual, one.name) for one in fields(ArrayWorld) if one.init}
         sizes = _Sizes(problem.name, problem.n, d, getattr(problem, "worker_weights", None))
-        parts |= {"problem": cast(Oracle, sizes), "reads": None, "own_function": getattr(problem, "first", "f")}
+        own_function = problem.first if has_terms(problem) else "f"
+        parts |= {"problem": cast(Oracle, sizes), "reads": None, "own_function": own_function}
         return cls(**parts, unit=unit, is_noisy=is_noisy, ages=plan.ages.tau if plan.ages else 0)
 
     def begin(self, t: int) -> None:

@@ -99,7 +99,7 @@ def _find_in_runs(answer: Guarantee, tuned: Tuned | None) -> Iterator[Caveat]:
 
 def _find_idle_options(setting: Setting) -> Iterator[Caveat]:
     """Rows that differ only in such an option would read as if it did not matter."""
-    for name, condition in idle_options(setting.experiment.problem).items():
+    for name, condition in idle_options(setting.experiment._problem).items():
         if PREFIX + name in setting.labels:
             fact = f"the problem's option {name} is varied without effect"
             yield Caveat(Kind.IDLE_OPTION, fact, f"; it needs {condition}", is_warning=True)
@@ -115,7 +115,7 @@ def _find_in_measure(answer: Guarantee, timed: str) -> Iterator[Caveat]:
         return
     if answer.history.settings["topology"]:
         yield caveats.on_mean_model(name_error(timed))
-    if differ_only_by_shifts(answer.experiment.problem) and _keeps_own_models(answer):
+    if differ_only_by_shifts(answer.experiment._problem) and _keeps_own_models(answer):
         yield SHARED_HESSIAN
 
 

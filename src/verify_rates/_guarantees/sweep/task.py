@@ -13,6 +13,7 @@ from verify_rates.problems._data.shards import USUAL_PIECES
 from verify_rates.problems.base import Family
 from verify_rates.problems.families.quadratic import Quadratic
 from verify_rates.solvers._data_paths import without_options
+from verify_rates.solvers._problem_kinds import first_problem
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._typeset.captions import equation
 
@@ -65,8 +66,8 @@ class Task:
 
     @classmethod
     def of(cls, experiment: Experiment) -> Task:
-        whole = experiment.problem
-        problem = getattr(whole, "base", None) or whole  # of a sum
+        whole = experiment._problem
+        problem = first_problem(whole)
         is_table = hasattr(problem, "A") and hasattr(problem, "shards")
         split = str(vars(problem)["shards"]).replace("homogeneous", "iid") if is_table else ""
         samples, features = vars(problem)["A"].shape if is_table else (None, None)
@@ -99,7 +100,7 @@ def name_data(data: object) -> str:
 
 
 def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
-    if experiment.accumulate == FULL_PASS or not getattr(experiment.problem, "stochastic", True):
+    if experiment.accumulate == FULL_PASS or not getattr(experiment._problem, "stochastic", True):
         yield "exact gradients"
     elif batch := getattr(problem, "batch", None):
         yield f"a batch size of {batch}"
@@ -113,7 +114,7 @@ def _list_details(experiment: Experiment, problem: object) -> Iterable[str]:
         yield held_out
     if differ_only_by_shifts(problem):
         yield "one Hessian for all workers"
-    if has_weights(experiment.problem):
+    if has_weights(experiment._problem):
         yield "weighted workers"
     if experiment.sampled:
         yield f"{counted(experiment.sampled, 'sampled worker')} a round"

@@ -43,6 +43,7 @@ from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers._tunable import Tunable
 from verify_rates.solvers._value_lists import split_list
 from verify_rates.solvers._word_traits import draws
+from verify_rates.solvers.compressors._wrapped_compressor import wrap_compressor
 from verify_rates.solvers.method import REGISTRY, Method, _BuiltIn, get_method
 from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory.claims import Claim, _refuse_namesake, claims
@@ -280,7 +281,7 @@ def read_entries(
         replace(entry, claims=tuple(claim for claim in claimed if claim.method == entry.method.name))
         for entry in entries
     ]
-    entries = _assign_compressor(entries, compressor)
+    entries = _assign_compressor(entries, wrap_compressor(compressor))
     _require_consistent(entries)
     return entries
 
@@ -291,7 +292,11 @@ def with_each_compressor(entries: list[Entry], given: object) -> list[Entry]:
     varied = [entry for entry in entries if entry.compresses and entry.compressor is None]
     if not (varied and compressors):
         raise UsageError("to vary the compressor, list some, and give a method such as ef_sgd that has none yet.")
-    copies = [replace(entry, compressor=one, names_compressor=True) for entry in varied for one in compressors]
+    copies = [
+        replace(entry, compressor=wrap_compressor(one), names_compressor=True)
+        for entry in varied
+        for one in compressors
+    ]
     entries = [entry for entry in entries if entry not in varied] + copies
     if len(entries) > MAX_METHODS:
         raise UsageError(f"compare takes up to {MAX_METHODS} methods with their compressors, not {len(entries)}.")
@@ -373,7 +378,7 @@ def read_entry(spec: MethodSpec) -> Entry:
     entry = Entry(
         method,
         {parameter: values[0] for parameter, values in hyper.items() if len(values) == 1},
-        compressor=cast("str | Compressor | None", compressor),
+        compressor=cast("str | Compressor | None", wrap_compressor(compressor)),
         names_compressor=compressor is not None,
         lists={parameter: values for parameter, values in hyper.items() if len(values) > 1},
         delta=delta,

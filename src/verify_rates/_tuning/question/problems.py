@@ -22,8 +22,10 @@ from verify_rates.problems import get_problem, problems
 from verify_rates.problems._data.datasets import Dataset, read_data
 from verify_rates.problems._default_tasks import TARGETS, default_tasks
 from verify_rates.problems._idle_options import warn_of_idle_options
+from verify_rates.problems._wrapped_problem import wrap_problem
 from verify_rates.problems.families.language import Language
 from verify_rates.solvers._losses import as_error, has_held_out, prefers_held_out, require_error, rises
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._sums import is_sum
 from verify_rates.solvers._tensors import shapes_of
@@ -146,10 +148,10 @@ def _build_problem(spec: str | Oracle, data: object, workers: int | None, weight
         has_own_workers = family is Language or "client" in named or bool(dataset and dataset.client_count)
         if "n" not in named and isinstance(family, type) and not has_own_workers:
             options["n"] = WORKERS
-    problem = get_problem(spec, **options)
+    problem = wrap_problem(get_problem(spec, **options))
     if isinstance(spec, str):
         warn_of_idle_options(problem)
-    if hasattr(problem, "terms"):
+    if has_terms(problem):
         raise UsageError("compare takes one smooth function for each worker, and no sum of terms.")
     return problem
 

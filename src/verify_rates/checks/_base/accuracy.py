@@ -13,6 +13,7 @@ from verify_rates.checks._base.ignored_symbols import ROUNDED
 from verify_rates.errors import UsageError
 from verify_rates.problems._minimisers import minimiser_error
 from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation.numbers import number
 from verify_rates.theory.claims import Point
@@ -36,7 +37,7 @@ def accuracy_on(
     value = value / unit
     size = _size_of_minimiser(problem)
     drift = OF_A_VALUE * start + OF_A_STEP * steps * max(size, start)
-    if hasattr(problem, "terms"):
+    if has_terms(problem):
         return unit * _accuracy_on_sum(problem, value, measure, drift)
     constants = problem.constants
     least_value, most_value = constants.f_star
@@ -113,7 +114,7 @@ def _accuracy_on_sum(problem: Oracle, value: float, measure: str, drift: float) 
 
 def slope_of(problem: Oracle) -> float:
     """The unit of gradients."""
-    if not hasattr(problem, "terms"):
+    if not has_terms(problem):
         return problem.constants.L_max
     terms = [term for term in itertools.chain(*problem.terms.values()) if not term.within("indicator")]
     constants = [constant for term in terms for constant in (term.L, term.mu) if math.isfinite(constant)]

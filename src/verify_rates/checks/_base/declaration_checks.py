@@ -5,8 +5,10 @@ from __future__ import annotations
 from verify_rates._support.calls import until_next_call
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
+from verify_rates.solvers._problem_kinds import first_problem, terms_in
 from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers._user_errors import is_own
+from verify_rates.solvers._wrappers import unwrapped
 
 with later():
     from verify_rates.problems._edits import require_unedited
@@ -43,7 +45,7 @@ def vouch(
     >>> vouch(get_problem("quadratic"), None)
     """
     require_unedited(problem)
-    first = problem if is_own(problem) else getattr(problem, "base", problem)  # of a sum
+    first = first_problem(problem)
     needs_spot_checks = is_own(first) and getattr(first, "_needs_spot_checks", True)
     fault = _fault_of_problem(first, _version(first)) if needs_spot_checks else ""
     if fault := fault or _fault_of_terms(problem):
@@ -60,12 +62,12 @@ def vouch(
 def _version(part: object) -> str:
     """A hash of what the user's functions read.  A claim's own code may change a global within one call."""
     functions = [getattr(part, name, None) for name in ("value_function", "gradient_function")]
-    return fingerprint((*functions, getattr(type(part), "one", type(part))))
+    return fingerprint((*functions, getattr(type(part), "one", type(unwrapped(part)))))
 
 
 def _fault_of_terms(problem: Oracle) -> str:
     """The first fault of the user's terms in a sum, in the dimension of that sum."""
-    own = [term for terms in getattr(problem, "terms", {}).values() for term in terms if term.own]
+    own = [term for terms in terms_in(problem).values() for term in terms if term.own]
     return next(filter(None, (contradiction(term, term.kind, problem.d) for term in own)), "")
 
 

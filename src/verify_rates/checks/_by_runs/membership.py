@@ -11,6 +11,7 @@ from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.verdicts import RTOL_RUN
 from verify_rates.problems._sums.problem import as_term
 from verify_rates.problems._sums.terms import Term
+from verify_rates.solvers._problem_kinds import has_terms, terms_in
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation.numbers import number
 from verify_rates.theory._notation.table import SYMBOLS
@@ -37,8 +38,8 @@ class _Constant(NamedTuple):
 
 
 def _terms(setting: Setting, problem: Oracle) -> dict[str, list[Term]]:
-    terms = dict(getattr(problem, "terms", {}))
-    base = getattr(problem, "base", None) if terms else problem
+    terms = dict(terms_in(problem))
+    base = problem.base if has_terms(problem) else problem
     if base:
         terms[next(iter(terms), "f")] = [as_term(base, setting.per_worker)]
     return terms
@@ -46,7 +47,7 @@ def _terms(setting: Setting, problem: Oracle) -> dict[str, list[Term]]:
 
 def _is_one_smooth_function(setting: Setting, problem: Oracle) -> bool:
     """Then the problem's own constants say everything."""
-    return setting.functions.isidentifier() and setting.functions.startswith("smooth") and not hasattr(problem, "terms")
+    return setting.functions.isidentifier() and setting.functions.startswith("smooth") and not has_terms(problem)
 
 
 def other_class(setting: Setting, problem: Oracle) -> str:

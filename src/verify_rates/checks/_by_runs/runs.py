@@ -48,6 +48,7 @@ from verify_rates.problems import get_problem, problems
 from verify_rates.problems._minimisers import distance_bound, widen_distance
 from verify_rates.problems._sums.terms import TERMS, Term
 from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._sums import names_in_problem
 from verify_rates.solvers._tensors import TENSOR_WORDS, shapes_of
 from verify_rates.solvers._user_errors import is_own
@@ -213,10 +214,10 @@ def _require_class(setting: Setting, problem: Oracle) -> None:
     constants = problem.constants
     if reason := other_class(setting, problem):
         raise NotApplicable(reason)
-    if hasattr(problem, "terms") and constants.x_star is None and not math.isfinite(constants.f_star[0]):
+    if has_terms(problem) and constants.x_star is None and not math.isfinite(constants.f_star[0]):
         raise NotApplicable(f"no solution of {problem.name} was found")
     if setting.functions.startswith("smooth") and math.isinf(constants.L):
-        if not hasattr(problem, "_within") and not hasattr(problem, "terms"):
+        if not hasattr(problem, "_within") and not has_terms(problem):
             raise NotApplicable(f"no finite L of {problem.name} is known")
         raise NotApplicable(f"{problem.name} is smooth on balls alone, its global L is infinite")
 
@@ -353,7 +354,7 @@ def recipe(claim: Claim, point: Point, seed: int, trials: int) -> tuple[Argument
 def engine_of(made: Point) -> str:
     """The engine that runs a recipe; both draw the same numbers and agree to rounding."""
     problem = problem_of(made["problem"])
-    if hasattr(problem, "terms"):
+    if has_terms(problem):
         return "numpy"
     small = made["steps"] * made["trials"] <= MAX_STEPS_ON_ARRAYS and rows_of(problem) <= MAX_ROWS_ON_ARRAYS
     return "numpy" if small else "numba"

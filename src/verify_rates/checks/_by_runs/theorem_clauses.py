@@ -13,6 +13,7 @@ from functools import partial
 
 from verify_rates.proofs_check._checker.steps.assumption_clauses import Assumed
 from verify_rates.solvers._engine.history import Setup
+from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.topologies.fixed_graphs import Topology
@@ -21,7 +22,7 @@ from verify_rates.solvers.topologies.fixed_graphs import Topology
 def _has_smooth_workers(setup: Setup) -> bool:
     """The claim's setting adds their number and their convexity."""
     problem = setup.problem
-    return not (hasattr(problem, "terms") or has_weights(problem)) and math.isfinite(problem.constants.L_max)
+    return not (has_terms(problem) or has_weights(problem)) and math.isfinite(problem.constants.L_max)
 
 
 def _problem_has(constant: str, setup: Setup) -> bool:

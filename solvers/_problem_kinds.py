@@ -1,0 +1,39 @@
+"""Our kinds of problem, for the layers that may not import them.  They are told by type, and never by an attribute."""
+
+from __future__ import annotations
+
+from abc import ABC
+from collections.abc import Mapping
+from typing import Any, TypeGuard, TypeVar, cast
+
+from verify_rates.solvers.oracle import SumOracle
+
+Given = TypeVar("Given")
+
+
+class SumOfTerms(ABC):  # noqa: B024  a user's class that follows SumOracle is registered here
+    """The base of a sum of named functions."""
+
+
+class MeanOfGradients:
+    """The base of a problem that accumulates several gradients of another one."""
+
+    single: object
+
+
+def has_terms(problem: object) -> TypeGuard[SumOracle]:
+    return isinstance(problem, SumOfTerms)
+
+
+def terms_in(problem: object) -> Mapping[str, Any]:
+    """Return the terms of a sum under their names.  Any other problem has none."""
+    return problem.terms if has_terms(problem) else {}
+
+
+def first_problem(problem: Given) -> Given:
+    """Return the problem with the data and the noise: the first term of a sum if that is one, or else itself."""
+    return cast(Given, problem.base or problem) if has_terms(problem) else problem
+
+
+def without_accumulation(problem: Given) -> Given:
+    return cast(Given, problem.single) if isinstance(problem, MeanOfGradients) else problem

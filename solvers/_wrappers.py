@@ -1,0 +1,101 @@
+"""A user's problem or compressor is wrapped once, where it enters.
+
+The rest of the package sees only the wrapper.  That is hashable, shares no array with the user's code, and has only the
+members of its protocol.  So an attribute such as ``batch`` or ``terms`` may mean whatever its author likes.
+"""
+
+from __future__ import annotations
+
+import inspect
+import sys
+from collections.abc import Callable
+from typing import ClassVar, Self
+from weakref import WeakValueDictionary
+
+from verify_rates.errors import Unsupported
+from verify_rates.solvers import oracle
+
+_PACKAGE = "verify_rates."
+_WRAPPERS: WeakValueDictionary[tuple[type, int], Wrapper] = WeakValueDictionary()
+
+
+def is_our_kind(thing: object) -> bool:
+    """Return whether its class is ours or derives from one of ours.  To name a protocol as a base does not count."""
+    return any(
+        kind.__module__.startswith(_PACKAGE) and kind.__module__ != oracle.__name__ for kind in type(thing).mro()
+    )
+
+
+def unwrapped(thing: object) -> object:
+    return thing._given if isinstance(thing, Wrapper) else thing
+
+
+class Wrapper:
+    """It keeps nothing but the object, which the user may still change."""
+
+    # The members that an object may have beside those of the wrapper, each with a test that it means what we mean.
+    _optional: ClassVar[dict[str, Callable[[object], bool]]]
+    _given: object
+
+    @classmethod
+    def _of(cls, given: object) -> Self:
+        """Return the one wrapper of this object, so that caches and comparisons can go by identity."""
+        if not isinstance(wrapper := _WRAPPERS.get((cls, id(given))), cls):
+            wrapper = _WRAPPERS[cls, id(given)] = cls()
+            vars(wrapper)["_given"] = given
+        return wrapper
+
+    def _member(self, name: str) -> object:
+        """Return None if it is missing, or only inherited from the protocol."""
+        inherited = getattr(type(self._given), name, None)
+        code = inherited.fget if isinstance(inherited, property) else inherited
+        is_stub = inspect.isfunction(code) and code.__module__ == oracle.__name__
+        return None if is_stub else getattr(self._given, name, None)
+
+    def __getattr__(self, name: str) -> object:
+        if name == "_given" or name.startswith("__"):
+            raise AttributeError(name)
+        # The user's own code reads all attributes, as in ``history.setup.problem.log``.
+        if not sys._getframe(1).f_globals.get("__name__", "").startswith(_PACKAGE):
+            return getattr(self._given, name)
+        if name in self._optional and self._optional[name](member := self._member(name)):
+            return member
+        raise AttributeError(name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        setattr(self._given, name, value)
+
+    def __reduce__(self) -> tuple[Callable[[object], Self], tuple[object]]:
+        return self._of, (self._given,)
+
+    def __repr__(self) -> str:
+        return repr(self._given)
+
+    def __str__(self) -> str:
+        return self.name if type(self._given).__str__ is object.__str__ else str(self._given)
+
+    @property
+    def name(self) -> str:
+        return str(self._member("name") or type(self._given).__name__)
+
+    @property
+    def home(self) -> str:
+        """The module of its class; see ``is_own``."""
+        return type(self._given).__module__
+
+    def _kernel(self, member: str) -> object:
+        """Return what ``compiled`` or ``compiled_value`` gives.  A class without kernels may say so in any way."""
+        try:
+            kernel = make() if callable(make := self._member(member)) else None
+        except NotImplementedError:
+            kernel = None
+        if kernel is None:
+            raise Unsupported(f"a compiled run of {self.name}: it has no kernel; engine='numpy' runs it")
+        return kernel
+
+    def _call(self, member: str, *arguments: object) -> object:
+        """Leave out the last arguments, such as ``xp``, if the user's function has no parameters for them."""
+        function = getattr(self._given, member)
+        code = function.__code__ if inspect.ismethod(function) and inspect.isfunction(function.__func__) else None
+        takes_all = code is None or code.co_flags & inspect.CO_VARARGS
+        return function(*arguments[: None if takes_all else code.co_argcount - 1])
