@@ -7,6 +7,7 @@
     zeta2   mean_i ||grad f_i(x) - grad f(x)||^2.
 
 Up to the next stop, it also adds up ``||C(v) - v||^2`` and ``||v||^2`` over all messages v of the compressor C.
+``explanation/`` takes the same run, variances and losses.
 """
 
 from __future__ import annotations
@@ -65,23 +66,49 @@ class _Watched:
         return messages
 
 
+class RepeatedRun:
+    """The first seed's run of a history, made again on arrays for so many steps."""
+
+    def __init__(self, history: History, setup: Setup, steps: int) -> None:
+        self._run = _first_run(history, setup, steps)
+        self._steps = steps
+
+    def stretches(self, count: int) -> Iterator[tuple[int, int]]:
+        """Yield the first and the last step of so many even stretches, unless the run diverges on the way."""
+        for step, following in pairwise(sorted({k * self._steps // count for k in range(count + 1)})):
+            if self._run.out.diverged:
+                return
+            doing(f"measuring at step {step} of {self._steps}", step / self._steps)
+            self._watched = _Watched(self._run.plan.compressor)
+            self._run.world.compressor = cast(Compressor, self._watched)
+            yield step, following
+
+    def advance(self, step: int) -> None:
+        self._run.advance(step)
+
+    @property
+    def models(self) -> np.ndarray:
+        """(n, d) or (1, d).  The next step may change them in place."""
+        return np.atleast_2d(self._run.plan.split(self._run.out.final)["x"])
+
+    @property
+    def lost(self) -> float:
+        """``||C(v) - v||^2 / ||v||^2`` of the messages in this stretch so far; NaN if there were none."""
+        return self._watched.lost / self._watched.given if self._watched.given else math.nan
+
+
 def along(history: History, setup: Setup, points: int) -> Iterator[Estimate]:
     """Repeat the first seed's run on arrays, and stop at evenly spaced steps, as long as its numbers are finite."""
-    steps = int(history.steps[-1])
-    run = _first_run(history, setup, steps)
-    problem = setup.problem
-    for step, following in pairwise(sorted({k * steps // points for k in range(points + 1)})):
-        doing(f"measuring at step {step} of {steps}", step / steps)
-        x = np.atleast_2d(run.plan.split(run.out.final)["x"]).mean(axis=0, dtype=float)
+    run = RepeatedRun(history, setup, int(history.steps[-1]))
+    for step, following in run.stretches(points):
+        x = run.models.mean(axis=0, dtype=float)
         with np.errstate(all="ignore"):
-            L = _curvature(problem, x)
-            sigma2, zeta2 = _variances(problem, x)
-        if run.out.diverged or not math.isfinite(L + sigma2 + zeta2):
+            L = _curvature(setup.problem, x)
+            sigma2, zeta2 = variances(setup.problem, x)
+        if not math.isfinite(L + sigma2 + zeta2):
             return
-        watched = _Watched(run.plan.compressor)
-        run.world.compressor = cast(Compressor, watched)
         run.advance(following)
-        yield Estimate(step, L, sigma2, zeta2, watched.lost / watched.given if watched.given else math.nan)
+        yield Estimate(step, L, sigma2, zeta2, run.lost)
 
 
 def _first_run(history: History, setup: Setup, steps: int) -> Run:
@@ -130,7 +157,7 @@ def _curvature(problem: Oracle, x: np.ndarray) -> float:
     return float(np.max(ratios))
 
 
-def _variances(problem: Oracle, x: np.ndarray) -> tuple[float, float]:
+def variances(problem: Oracle, x: np.ndarray) -> tuple[float, float]:
     """``mean_i E||g_i - grad f_i||^2`` and ``mean_i ||grad f_i - grad f||^2``."""
     if not problem.stochastic:
         return 0.0, float(problem.grads(x).var(axis=0).sum())

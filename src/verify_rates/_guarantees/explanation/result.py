@@ -1,0 +1,132 @@
+"""The results of ``explain()``, as plain data with their text."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Unpack
+
+from verify_rates._support import views
+from verify_rates._support.plain_data import Plain
+from verify_rates._support.screen import paragraphs, wrapped
+from verify_rates._support.significant_digits import round_to_digits
+
+if TYPE_CHECKING:
+    from matplotlib.figure import Figure
+
+CAVEAT = (
+    "Only the first time is proved. The constants are those of one tuned run, and the factors depend on their order. "
+    "Do not compare methods by these estimates."
+)
+
+
+def format_figure(value: float) -> str:
+    """Write the two digits that an estimate has.
+
+    >>> format_figure(40243), format_figure(0.01872), format_figure(1.44e7)
+    ('40,000', '0.019', '1.4e7')
+    """
+    return f"{round_to_digits(value, 2):,g}".replace("e+0", "e").replace("e+", "e").replace("e-0", "e-")
+
+
+class _Shown(Plain):
+    """What one explanation and several have in common."""
+
+    def _paragraphs(self) -> list[list[str]]:
+        raise NotImplementedError
+
+    def __repr__(self) -> str:
+        return f"{paragraphs(*self._paragraphs())}\n{wrapped(CAVEAT)}"
+
+    def _repr_html_(self) -> str:
+        return views.preformatted(str(self))
+
+    def plot(self, path: str | Path | None = None, **style: Unpack[views._Style]) -> Figure:
+        """Draw a bar for each cause.  With a path, also write the picture."""
+        return views.figure(self, path, style=style)
+
+
+@dataclass(frozen=True)
+class Cause:
+    """One measured constant.  With it and all earlier ones, the prover gives these ``rounds`` and ``learning_rate``."""
+
+    name: str
+    text: str
+    factor: float
+    rounds: float
+    learning_rate: float
+
+
+@dataclass(frozen=True, repr=False)
+class Explanation(_Shown):
+    """An estimate of why the proved time is longer than the tuned one.  It is no bound, and does not rank methods.
+
+    Attributes
+    ----------
+    proved_rounds, tuned_rounds : to the target.  A round has ``steps_per_round`` steps.
+    proved_rate, tuned_rate : their learning rates.
+    causes : the product of their factors and of ``unexplained`` is the ``ratio``.
+    """
+
+    proved_rounds: float
+    tuned_rounds: float
+    steps_per_round: int
+    proved_rate: float
+    tuned_rate: float
+    causes: tuple[Cause, ...]
+    notes: tuple[str, ...]
+
+    @property
+    def ratio(self) -> float:
+        """The proved time over the tuned one."""
+        return self.proved_rounds / self.tuned_rounds
+
+    @property
+    def unexplained(self) -> float:
+        """The factor that the causes leave."""
+        return self.ratio / math.prod(cause.factor for cause in self.causes)
+
+    def to_dict(self) -> dict[str, object]:
+        """Plain data, which say that they are an estimate."""
+        return super().to_dict() | {"ratio": self.ratio, "unexplained": self.unexplained, "caveat": CAVEAT}
+
+    def _paragraphs(self) -> list[list[str]]:
+        rows = [
+            ("proved", None, self.proved_rounds, self.proved_rate),
+            *((cause.text, cause.factor, cause.rounds, cause.learning_rate) for cause in self.causes),
+            ("not explained", self.unexplained, None, None),
+            ("tuned runs", None, self.tuned_rounds, self.tuned_rate),
+        ]
+        cells = [["", "factor", "rounds" if self.steps_per_round > 1 else "steps", "lr"]]
+        cells += [[text, *("" if one is None else format_figure(one) for one in numbers)] for text, *numbers in rows]
+        width = max(len(text) for text, *_ in cells)
+        table = [f"  {text:{width}}{factor:>8}{rounds:>9}{rate:>9}".rstrip() for text, factor, rounds, rate in cells]
+        headline = f"The proved time is {format_figure(self.ratio)} times the tuned one. An estimate of the causes:"
+        return [[headline, *table, *map(wrapped, self.notes)]]
+
+
+@dataclass(frozen=True, repr=False, eq=False)
+class Explanations(Mapping[str, Explanation], _Shown):
+    """Those of a sweep, by the names of its runs.  ``refusals`` says why the other runs have none."""
+
+    _explanations: dict[str, Explanation]
+    refusals: dict[str, str]
+
+    def __getitem__(self, name: str) -> Explanation:
+        return self._explanations[name]
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self._explanations)
+
+    def __len__(self) -> int:
+        return len(self._explanations)
+
+    def to_dict(self) -> dict[str, object]:
+        """Plain data."""
+        return {"settings": {name: one.to_dict() for name, one in self.items()}, "refusals": self.refusals}
+
+    def _paragraphs(self) -> list[list[str]]:
+        tables = [[*([f"For {name}:"] if name else []), *one._paragraphs()[0]] for name, one in self.items()]
+        return [*tables, [wrapped(f"For {name}, there is no estimate: {why}.") for name, why in self.refusals.items()]]
