@@ -9,14 +9,11 @@ from typing import ClassVar, TypeVar, cast
 
 import numpy as np
 
-from verify_rates._support.lazy_imports import later
+from verify_rates.problems._declared_constants import read_constants
 from verify_rates.solvers._problem_kinds import SumOfTerms
 from verify_rates.solvers._user_errors import own_rows
 from verify_rates.solvers._wrappers import Wrapper, is_our_kind
 from verify_rates.solvers.oracle import Constants, Oracle
-
-with later():
-    from verify_rates.problems.custom import _declared
 
 _OF_A_SUM = ("first", "terms", "per_worker", "each", "value_of")
 Given = TypeVar("Given")
@@ -72,7 +69,7 @@ class WrappedProblem(Wrapper):
             None in given[:4] or np.ndim(given.f_star) == 0 or isinstance(given.x_star, list | tuple)
         )
         if is_short or isinstance(given, Mapping | None):
-            return _declared(self.name, self.n, self.stochastic, cast(Constants, given) or {})
+            return read_constants(self.name, self.n, self.stochastic, cast(Constants, given) or {})
         return cast(Constants, given)
 
     def value(self, x: np.ndarray) -> float:
