@@ -266,13 +266,16 @@ class Question:
         c = self.costs
         return c.transport is not None and c.transport.gathers(load, c.bits(load), c.exact_bits)
 
+    def _saves_nothing(self, load: Load) -> bool:
+        return load.is_scalar or self.costs.bits(load) >= FULL * self.costs.dense_bits
+
     def lost_compression(self) -> str:
         """A sentence if the average of short messages takes as long as that of whole vectors."""
         c, n = self.costs, self.workers.senders + 1
         if self.unpacked_bits and c.transport:
             n, bits = c.transport.n, self.unpacked_bits
             why, most = "an all-reduce of whole vectors is no slower than gathering the messages", 2 / n
-        elif n > 2 and "compress" in self.words and all(c.bits(load) >= FULL * c.dense_bits for load in self.loads):
+        elif n > 2 and "compress" in self.words and all(map(self._saves_nothing, self.loads)):
             bits = c.message_bits
             why, most = "the download is a whole vector, unless the method compresses the mean too", 1 / (n - 1)
         else:

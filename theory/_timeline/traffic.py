@@ -134,9 +134,9 @@ def traffic(
     sends and receives once for each neighbour.  The result's ``rule`` says how received bits are counted.
 
     With coins, the result is an expectation.  A worker sends nothing if ``sample`` leaves it out,
-    or if ``each`` gives it a vector that all know, such as 0.
-    That saving counts only if the vector is sent alone and is at most scaled after ``each``;
-    otherwise the count is an upper bound.
+    or if ``each`` gives it 0 or a vector that it has sent before.
+    That saving survives scaling, compression and sums over one sample; otherwise the count is an upper bound.
+    The result of ``coordinate_mean``, and any entrywise function of such results, costs one number.
 
     Guarantee: exact in the steady state (the first round may send less, since zeros need not be sent).
 
@@ -342,7 +342,9 @@ def _summed(
     dense = width * d
     compressed = [c.load for c in sent if not c.load.dense]
     messages = sum((c.load.messages + c.load.masked) * c.copies(degree) for c in sent if not c.load.dense)
-    whole = sum(c.copies(degree) * c.load.bits(0, dense, width=width) / dense for c in sent if c.load.dense)
+    vectors = [c for c in sent if c.load.dense and not c.load.is_scalar]
+    whole = sum(c.copies(degree) * c.load.bits(0, dense, width=width) / dense for c in vectors)
+    scalars = sum(c.copies(degree) for c in sent if c.load.is_scalar)
     lengths = [broadcast if c.word == "broadcast" else message for c in sent]
     varies = any(
         not c.load.dense and ((c.load.messages and length is None) or (c.load.masked and values is None))
@@ -363,6 +365,7 @@ def _summed(
     each = "(length depends on the data)" if one is None else f"of {one:.10g} bits, with any indices"
     parts = [f"{_many(messages, 'message')} of {made or 'identity'} {each}"] if messages else []
     parts += [f"{_many(whole, 'dense vector')} of {dense:.10g} bits ({d} numbers of {width} bits)"] if whole else []
+    parts += [f"{_many(scalars, 'single number')} of {width} bits"] if scalars else []
     kinds = {c._rule for c in sent}
     rule = "; ".join(text for kind, text in DOWN.items() if kind in kinds) or "nothing"
     formula = f"up, in a round of {_many(steps, 'step')}: {'; '.join(parts) or 'nothing'}.\ndown: {rule}."
@@ -374,7 +377,7 @@ def _summed(
         down_per_round=down,
         steps_per_round=steps,
         messages_per_round=messages,
-        dense_per_round=whole,
+        dense_per_round=whole + scalars / d,
         depends_on_data=varies,
         rule=rule,
         formula=formula,

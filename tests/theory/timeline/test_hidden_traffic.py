@@ -47,9 +47,10 @@ def test_a_method_without_gradients_starts_from_different_models():
         (lambda w, y: 2 * y, 0),
         (lambda w, y: vr.each(w, 0.25, y, y), 0),
         (lambda w, y: vr.each(w, 0.25, y, 0 * y), 0.25),
-        (lambda w, y: vr.each(w, 0.25, 0 * y, y), 0.75),
-        (lambda w, y: vr.each(w, 0.25, y, -y), 1),
-        (lambda w, y: vr.each(w, 0.25, vr.compress(w, y), y), 1),  # an upper bound
+        (lambda w, y: vr.each(w, 0.25, 0 * y, y), 0.25),
+        (lambda w, y: vr.each(w, 0.75, 0 * y, y), 0.25),
+        (lambda w, y: vr.each(w, 0.25, y, -y), 0.25),
+        (lambda w, y: vr.each(w, 0.25, vr.compress(w, y), y), 0.25),
         (lambda w, y: vr.flip(w, y, 2, 0.5), 1),
         (lambda w, y: vr.grad(w, y, "h"), 1),
     ],

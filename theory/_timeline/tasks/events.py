@@ -18,7 +18,7 @@ import itertools
 import math
 from abc import abstractmethod
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from typing import Any, NamedTuple
@@ -50,6 +50,11 @@ class Atom(NamedTuple):
     of: int = 1  # the vector is cut into this many parts, and this is one of them
     chance: float = 1.0  # probability that a worker has it to send
     coarse: bool = False  # it is short because its entries have few bits
+    is_scalar: bool = False  # its entries are all equal, so one number is sent
+    sample: int = 0  # number of the sample outside which it is 0
+
+
+WHOLE = Atom(0, dense=True)
 
 
 class _Reply(NamedTuple):
@@ -78,6 +83,8 @@ class Value:
     mask : for a message, the number of its mask.
     outside : for a result of the word ``outside``, the mask and the original value.
     factor : for the change of one factor of a matrix, its size as in a load.
+    checksum : a linear hash of the atoms that were sent and removed.  It is 0 if they cancel, as in ``(c + m) - c``.
+    is_constant : all entries of a worker are equal, as after ``coordinate_mean``.
     """
 
     world: EventWorld = field(repr=False, compare=False)
@@ -92,6 +99,8 @@ class Value:
     outside: tuple[int, Value] | None = None
     parts: tuple[tuple[Any, ...], ...] = ()
     factor: tuple[int, int | Shapes, int] | None = None
+    checksum: float = 0.0
+    is_constant: bool = False
 
     @property
     def private(self) -> bool:
@@ -104,7 +113,19 @@ class Value:
         unsent, ungossiped = _sum(self.unsent, other.unsent, sign), _sum(self.ungossiped, other.ungossiped, sign)
         ready, known = self.world.meet(self.ready, other.ready), self.world.meet(self.known, other.known)
         averaged, held = self.averaged | other.averaged, self.held | other.held
-        made = Value(self.world, ready, self.shared, unsent, ungossiped, known, averaged, held)
+        cancels = math.isclose(self.checksum, -sign * other.checksum, rel_tol=WEIGHTS_RTOL)
+        made = Value(
+            self.world,
+            ready,
+            self.shared,
+            unsent,
+            ungossiped,
+            known,
+            averaged,
+            held,
+            checksum=0.0 if cancels else self.checksum + sign * other.checksum,
+            is_constant=self.is_constant and other.is_constant,
+        )
         if held and made.private:
             self.world.fetch(made)
         if self.world.workers.encoded and (self.parts or other.parts):
@@ -127,9 +148,8 @@ class Value:
 
     def __mul__(self, factor: Any) -> Value:
         parts = [{a: c * factor for a, c in part.items()} if factor else {} for part in (self.unsent, self.ungossiped)]
-        return replace(
-            self, unsent=parts[0], ungossiped=parts[1], known=self.known if factor else (), mask=0, outside=None
-        )
+        known, checksum = self.known if factor else (), self.checksum and self.checksum * factor
+        return replace(self, unsent=parts[0], ungossiped=parts[1], known=known, checksum=checksum, mask=0, outside=None)
 
     __rmul__ = __mul__
 
@@ -214,6 +234,7 @@ class EventWorld(ThroughOperate):
     tossed: list[float] = field(default_factory=list)  # the probabilities of heads of the coins so far
     under_way: tuple[object, ...] = field(default=(), kw_only=True)  # the arrivals of the last averages, one a lane
     _is_encoded: bool = field(default=False, init=False)  # the last gradient has paid for a compress that is to come
+    _sample: int = field(default=1, kw_only=True)  # the number of this step's sample
 
     reading = "the time line"
 
@@ -288,7 +309,8 @@ class EventWorld(ThroughOperate):
             by = self.average()
             held = by if load.dense else held | by  # a whole vector is sent with all its parts
             self.sent |= dict.fromkeys(fresh, Sent(fresh, ready, by))
-        return Value(self, (self.join([ready, *self._known(v)[:1]]),), shared=True, held=held | v.held)
+        ready = self.join([ready, *self._known(v)[:1]])
+        return Value(self, (ready,), shared=True, held=held | v.held, is_constant=v.is_constant)
 
     def _average(self, ready: Any, load: Load) -> Any:
         if "mean" in self.workers.carriers:
@@ -303,7 +325,7 @@ class EventWorld(ThroughOperate):
 
     def spread(self, v):
         self.fetch(v)
-        return Value(self, v.ready * self.n, mask=v.mask)
+        return Value(self, v.ready * self.n, mask=v.mask, is_constant=v.is_constant)
 
     def gossip(self, v):
         fresh, ready = _left(v.ungossiped, self.gossiped), v.ready
@@ -311,12 +333,14 @@ class EventWorld(ThroughOperate):
             ready = self._exchange(v.ready, _load(fresh))
             self.gossiped |= dict.fromkeys(fresh, Sent(fresh, ready, frozenset()))
         known = self._known(v)
-        mixture = {self._atom(True): 1.0} if v.ungossiped or known else {}
+        is_scalar = v.is_constant and not self.workers.are_peers
+        mixture = {self._atom(True)._replace(is_scalar=is_scalar): 1.0} if v.ungossiped or known else {}
         return replace(
             v,
             ready=self.meet(ready, known[1:]),
             ungossiped=mixture,
             known=known[:1] and known[:1] + ready,
+            checksum=self._new_checksum() if known else 0.0,
             parts=(),
             factor=None,
         )
@@ -367,7 +391,12 @@ class EventWorld(ThroughOperate):
             return replace(self._fresh(ready, dense=False), parts=v.parts)
         if self.workers.encodes:
             ready = tuple(self.task("compress", ("compute", i), r) for i, r in enumerate(ready))
-        return self._fresh(ready, dense=False)
+        return self._shortened(v, ready, Atom(0, dense=False))
+
+    def _shortened(self, v: Value, ready: tuple[Any, ...], like: Atom) -> Value:
+        """A worker that is not drawn has nothing to shorten, and so still sends nothing."""
+        owed = _as_one_message(v)
+        return self._holding(ready, like._replace(chance=owed.chance, sample=owed.sample))
 
     def _broadcast(self, v: Value) -> Value:
         """The server compresses a vector and sends it to all workers, over the link of the averages."""
@@ -397,43 +426,52 @@ class EventWorld(ThroughOperate):
         self.tossed.append(p)
         return len(self.tossed) > len(self.coins) or self.coins[len(self.tossed) - 1]
 
-    def each(self, p, a, b):
-        """Each worker's coin chooses between two values.
+    def each(self, p, a, b, sample=0):
+        """Each worker's coin chooses between two values.  If the others know b, only heads send, namely ``a - b``.
 
         The time line waits for both, as if every worker took part.
         """
         self.fetch(a)
         self.fetch(b)
-        if (a.unsent, a.ungossiped) == (b.unsent, b.ungossiped):
-            if a is b or not (a.known or b.known):
-                return replace(a, ready=self.meet(a.ready, b.ready))
-            if a.private and b.private:
-                return self._fresh((a + b).ready)
-        if b.private and not (a.unsent or a.ungossiped):
+        have_same_atoms = (a.unsent, a.ungossiped) == (b.unsent, b.ungossiped)
+        if have_same_atoms and (a is b or not (a.known or b.known)):
+            return replace(a, ready=self.meet(a.ready, b.ready), is_constant=a.is_constant and b.is_constant)
+        if self._is_sent(a) and (not self._is_sent(b) or (not a.private and p > 1 / 2)):
             a, b, p = b, a, 1 - p
-        if b.unsent or b.ungossiped:
+        if not self._is_sent(b):
+            if have_same_atoms:
+                return self._fresh((a + b).ready)
             return self.refuse("each", "what is left to send differs from worker to worker")
-        atoms = {*a.unsent, *a.ungossiped}
-        one = atoms.pop() if len(atoms) == 1 and not (a.known or b.known) else Atom(0, dense=True)
-        return self._fresh((a + b).ready, one.dense, one.mask, one.of, 1.0 if b.known else p * one.chance, one.coarse)
+        change = a - b
+        one = _as_one_message(change)
+        chance = one.chance if sample and one.sample == sample else p * one.chance
+        drawn = self._holding(change.ready, one._replace(chance=chance, sample=sample), is_constant=change.is_constant)
+        return b + drawn if b.private else drawn
 
     def independent_each(self, p: float | tuple[float, ...], a: Value, b: Value) -> Value:
         """Only the traffic reads the probability, and it is a mean over the workers.
 
         A model with or without its last local step is a whole vector either way.
         """
-        if all(any(atom.dense and atom.of == 1 for atom in (*v.unsent, *v.ungossiped)) for v in (a, b)):
+        if all(
+            any(atom.dense and atom.of == 1 and not atom.is_scalar for atom in (*v.unsent, *v.ungossiped))
+            for v in (a, b)
+        ):
             self.fetch(a)
             self.fetch(b)
             return self._fresh(self.meet(a.ready, b.ready))
         return self.each(sum(p) / len(p) if isinstance(p, tuple) else p, a, b)
 
     def sample(self, v, p):
-        return self.each(p, v, 0 * v)
+        return self.each(p, v, 0 * v, self._sample)
 
     def operate(self, v, name, more, numbers):
         operator = OPERATORS[name]
         read = sum(more, v)
+        if read.is_constant:
+            if name in ("clip", "rescale"):
+                return self._entrywise(read)
+            read = replace(read, is_constant=False)
         if read.private or (operator.draws and not v.shared):
             self.fetch(read)
             return self._fresh(read.ready, of=DENSE_BITS // operator.bits, coarse=grows_in_a_mean(operator))
@@ -441,7 +479,13 @@ class EventWorld(ThroughOperate):
         return self._returned(read, operator.bits) if is_reply else read
 
     def _entrywise(self, v):
+        if v.private and v.is_constant:
+            # torch_optimizer, for which peers stand, sends such a vector in full.
+            return self._holding(v.ready, WHOLE._replace(is_scalar=not self.workers.are_peers), is_constant=True)
         return self._fresh(v.ready) if v.private else v
+
+    def coordinate_mean(self, v):
+        return self._entrywise(replace(v, is_constant=True))
 
     def sign(self, v):
         return self._returned(v, bits=1) if v.shared else self._entrywise(v)
@@ -450,13 +494,13 @@ class EventWorld(ThroughOperate):
         if v.shared:
             return v
         self.fetch(v)
-        return self._fresh(v.ready, dense=False, mask=self._atom(False).number)
+        return self._shortened(v, v.ready, Atom(0, dense=False, mask=self._atom(False).number))
 
     def on_mask(self, v: Value, mask: int) -> Value:
         """The value restricted to a shared mask."""
         return self._fresh(v.ready, dense=False, mask=mask) if v.private else v
 
-    sqrt = log = coordinate_mean = _entrywise
+    sqrt = log = _entrywise
 
     def times(self, a, b):
         return self._entrywise(a + b)
@@ -472,7 +516,7 @@ class EventWorld(ThroughOperate):
         return self._fresh(v.ready) if count and p and self._known(v) else v
 
     def part(self, v, k, count):
-        return self._fresh(v.ready, of=count) if v.private else v
+        return self._shortened(v, v.ready, WHOLE._replace(of=count)) if v.private else v
 
     def group_mean(self, v, size):
         self.fetch(v)
@@ -567,17 +611,25 @@ class EventWorld(ThroughOperate):
         return Atom(self.atoms, dense, mask)
 
     def _fresh(
-        self,
-        ready: tuple[Any, ...],
-        dense: bool = True,
-        mask: int = 0,
-        of: int = 1,
-        chance: float = 1.0,
-        coarse: bool = False,
+        self, ready: tuple[Any, ...], dense: bool = True, mask: int = 0, of: int = 1, coarse: bool = False
     ) -> Value:
-        atom = {self._atom(dense, mask)._replace(of=of, chance=chance, coarse=coarse): 1.0}
-        sends = not _POOLING.isdisjoint(self.uses)
-        return Value(self, ready, unsent=atom if sends else {}, ungossiped=atom if "gossip" in self.uses else {})
+        return self._holding(ready, Atom(0, dense, mask, of, coarse=coarse))
+
+    def _holding(self, ready: tuple[Any, ...], like: Atom, *, is_constant: bool = False) -> Value:
+        """A value that consists of one new atom."""
+        atom = {self._another(like): 1.0}
+        unsent, ungossiped = {} if _POOLING.isdisjoint(self.uses) else atom, atom if "gossip" in self.uses else {}
+        return Value(self, ready, unsent=unsent, ungossiped=ungossiped, is_constant=is_constant)
+
+    def _another(self, like: Atom) -> Atom:
+        self.atoms += 1
+        return Atom(self.atoms, *like[1:])
+
+    def _new_checksum(self) -> float:
+        return math.sqrt(self._another(WHOLE).number + math.pi)
+
+    def _is_sent(self, v: Value) -> bool:
+        return not (_left(v.unsent, self.sent) or _left(v.ungossiped, self.gossiped))
 
     def _known(self, v: Value) -> tuple[Any, ...]:
         """The arrivals of the atoms that were already sent."""
@@ -599,6 +651,7 @@ class EventWorld(ThroughOperate):
         """
         if not isinstance(v, Value):
             return tuple(map(self.settle, v))
+        self._sample += 1
         if not v.unsent and not v.ungossiped:
             return (
                 v if v.outside is None and not v.parts else replace(v, outside=None, parts=())
@@ -608,11 +661,13 @@ class EventWorld(ThroughOperate):
         left = [self._merged(_left(v.unsent, self.sent)), self._merged(_left(v.ungossiped, self.gossiped))]
         if self.workers.changing and _before(v.ungossiped, self.gossiped):  # the next neighbours have not received it
             left[1] = {self._atom(True): 1.0}
-        return replace(v, unsent=left[0], ungossiped=left[1], known=self._known(v), averaged=averaged)
+        known = self._known(v)
+        checksum = self._new_checksum() if known else 0.0
+        return replace(v, unsent=left[0], ungossiped=left[1], known=known, averaged=averaged, checksum=checksum)
 
     def _merged(self, left: Parts) -> Parts:
         if len(left) > MOST_MESSAGES or (len(left) > 1 and any(atom.dense for atom in left)):
-            return {self._atom(True): 1.0}
+            return {self._another(_joined(left)): 1.0}
         return left
 
     def start(self, method: Method, hyper: Any, moment: Any) -> Any:
@@ -624,14 +679,15 @@ class EventWorld(ThroughOperate):
         self.shapes = method.shapes
         tau = int(getattr(hyper, "tau", 0))
 
-        def value(kind: Kind) -> Any:
+        def value(kind: Kind, is_zero: bool) -> Any:
             if kind.is_queue:
-                return (value(kind.item),) * tau
+                return (value(kind.item, is_zero),) * tau
             if kind is Kind.PER_WORKER and GRADIENTS.isdisjoint(self.uses):
                 return self._fresh((moment,) * self.n)
-            return Value(self, (moment,) * (1 if kind is Kind.SHARED else self.n), shared=kind is Kind.SHARED)
+            shared, is_constant = kind is Kind.SHARED, is_zero and "coordinate_mean" in self.uses
+            return Value(self, (moment,) * (1 if shared else self.n), shared=shared, is_constant=is_constant)
 
-        return method.state(*(value(kind) for kind in method.kinds.values()))
+        return method.state(*(value(kind, name not in method.start) for name, kind in method.kinds.items()))
 
 
 def _left(parts: Parts, sent: dict[Atom, Sent]) -> Parts:
@@ -644,10 +700,26 @@ def _before(parts: Parts, sent: dict[Atom, Sent]) -> list[Sent]:
     return [sent[atom] for atom in parts if atom in sent and sent[atom].within(parts)]
 
 
+def _joined(atoms: Collection[Atom]) -> Atom:
+    """What a sum of these atoms is, if it counts as one."""
+    if len(atoms) <= 1:
+        return next(iter(atoms), WHOLE)
+    first = next(iter(atoms))
+    whole = WHOLE._replace(is_scalar=all(atom.is_scalar for atom in atoms))
+    if first.sample and all(atom.sample == first.sample and atom.chance == first.chance for atom in atoms):
+        return whole._replace(chance=first.chance, sample=first.sample)
+    return whole
+
+
+def _as_one_message(v: Value) -> Atom:
+    """What must be sent of a value if no earlier message helps."""
+    return WHOLE if v.checksum else _joined({*v.unsent, *v.ungossiped})
+
+
 def _load(atoms: Iterable[Atom]) -> Load:
     atoms = list(atoms)
     masks = {atom.mask for atom in atoms if atom.mask}  # a sum of vectors on one mask is such a vector
-    alone = atoms[0] if len(atoms) == 1 else Atom(0, dense=True)
+    alone = _joined(atoms)
     return Load(
         sum(not (atom.dense or atom.mask) for atom in atoms),
         any(atom.dense for atom in atoms),
@@ -655,6 +727,7 @@ def _load(atoms: Iterable[Atom]) -> Load:
         of=alone.of,
         chance=alone.chance,
         coarse=alone.coarse,
+        is_scalar=alone.is_scalar,
     )
 
 
@@ -668,11 +741,11 @@ def structure(s: Any) -> Any:
             return tuple(map(seen, v))
         parts = (
             tuple(
-                (names.setdefault(a, len(names)), a.dense, a.chance, masks.setdefault(a.mask, len(masks)))
+                (names.setdefault(a, len(names)), a.dense, a.is_scalar, a.chance, masks.setdefault(a.mask, len(masks)))
                 for a in sorted(part)
             )
             for part in (v.unsent, v.ungossiped)
         )
-        return (*parts, masks.setdefault(v.mask, len(masks)))
+        return (*parts, masks.setdefault(v.mask, len(masks)), v.is_constant)
 
     return tuple(map(seen, s))

@@ -56,6 +56,7 @@ class Load(NamedTuple):
     coarse: bool = False  # it is short because its entries have few bits; those of a sum have more
     pruned: bool = False  # every sum is compressed again on its way
     one_by_one: bool = False  # peers need each worker's vector, and not only the sum
+    is_scalar: bool = False  # a vector whose entries are all equal, of which one is sent
 
     def bits(self, message: float, dense: float, values: float | None = None, width: float = 32) -> float:
         """The size in bits.  A sum of several messages is sent as one dense vector if that is smaller.
@@ -64,6 +65,8 @@ class Load(NamedTuple):
         ``width`` is the size of one number.
         """
         bits = dense if self.of == 1 else dense / self.of
+        if self.is_scalar:
+            bits = width
         if self.factor:
             bits = _bits_of_factors(*self.factor, dense, width)
         if not self.dense:
