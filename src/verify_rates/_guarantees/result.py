@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
     from pandas import DataFrame
 
+    from verify_rates._guarantees.explanation.result import Explanation, Explanations
     from verify_rates.theory._typeset.captions import Caption
     from verify_rates.theory._typeset.text import Latex
 
@@ -237,6 +238,15 @@ class Guarantee(Told):
         """
         return cast(Times, views._derived("_guarantees", "_TIMES", self, target, network))
 
+    def explain(self) -> Explanation:
+        """Estimate why the proved time is longer than the tuned one, with a factor for each cause.
+
+        One tuned run is repeated, and the constants that it meets go into the prover one after the other.  That takes
+        some seconds, and tunes the runs if need be.  The result proves nothing, and must not rank methods.
+        It has ``ratio``, ``causes``, ``unexplained`` and ``plot()``.  Unsupported says why there is no estimate.
+        """
+        return cast("Explanation", views._derived("_guarantees", "_EXPLANATIONS", self))
+
     def facts(self) -> Iterator[tuple[str, str]]:
         """The start, and the last values."""
         if self.expected is not None:
@@ -413,6 +423,10 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
     def details(self) -> str:
         """The answer with all its remarks: the intervals, what was chosen, the time per step, and the theorems."""
         return str(views._derived("_guarantees", "_DETAILS", self))
+
+    def explain(self) -> Explanations:
+        """The estimates of :meth:`Guarantee.explain`, by the names of the runs.  All networks share them."""
+        return cast("Explanations", views._derived("_guarantees", "_EXPLANATIONS", self._without_untuned_runs))
 
     def to_csv(self, path: str | Path) -> Path:
         """Write the rows of :meth:`to_frame`.  This needs no pandas."""

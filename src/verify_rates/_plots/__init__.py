@@ -8,6 +8,8 @@ FIGURES = {
     "CollectiveTime": "collectives.transfers_figure",
     "Comparison": "compare.draw",
     "Decision": "decision.decision_figure",
+    "Explanation": "explanation.explanation_figure",
+    "Explanations": "explanation.explanation_figure",
     "Fit": "links.fit_figure",
     "Growth": "growth.growth_figure",
     "Guarantee": "history.guarantee_figure",

@@ -33,6 +33,7 @@ from verify_rates._support.screen import in_columns
 from verify_rates.cli._common import run_report
 from verify_rates.cli._common.output import print_json, print_short, say
 from verify_rates.cli._common.quantity_options import notes_so_far
+from verify_rates.errors import Unsupported
 from verify_rates.solvers._engine.history import History
 from verify_rates.theory._symbolic.vectors.hints import in_shell
 
@@ -99,6 +100,7 @@ class Output:
     heard: list[str]
     csv: str | None = None
     paper: ForPaper | None = None
+    explain: bool = False
 
     def show_runs(self, history: History, *, has_target: bool) -> int:
         clock, lines, times = clock_of_runs(history), [], {}
@@ -143,7 +145,7 @@ class Output:
     def _sparing_files(self) -> Self:
         """Return the output of an interrupted command, whose partial results replace no file."""
         paper = self.paper and replace(self.paper, errors=_if_new(self.paper.errors), latex=_if_new(self.paper.latex))
-        return replace(self, plot=_if_new(self.plot), csv=_if_new(self.csv), paper=paper)
+        return replace(self, plot=_if_new(self.plot), csv=_if_new(self.csv), paper=paper, explain=False)
 
     def _show(self, answers: result.Guarantees) -> None:
         if self.csv:
@@ -153,7 +155,7 @@ class Output:
         shown = answers._without_untuned_runs.values()
         for warning in dict.fromkeys(text for one in shown for text in warnings_on_runs(one.history)):
             say(warning)
-        covered = None
+        covered, explained = None, {}
         try:
             if self.paper:
                 self.paper.write(answers)
@@ -161,9 +163,11 @@ class Output:
                 doing("drawing")
                 settings_figure(answers, self.plot, x=self.x)
                 covered = self._add_covered_run(answers[""]) if "" in answers else None
+            if self.explain:
+                explained = self._explain(answers)
         finally:  # also after an interrupt
             if self.as_json:
-                self._print_json(answers.to_dict() | ({"covered": covered.to_dict()} if covered else {}))
+                self._print_json(answers.to_dict() | explained | ({"covered": covered.to_dict()} if covered else {}))
                 for choices in dict.fromkeys(filter(None, (one._choices for one in answers.values()))):
                     say(choices)
 
@@ -176,6 +180,17 @@ class Output:
         for answer in {answers._settings[name].name_of_runs: one for name, one in answers.items()}.values():
             click.echo(in_shell(f"\n{report.describe_theorems(answer)}") if single else "")
             run_report.print_details(answer._as_asked)
+
+    def _explain(self, answers: result.Guarantees) -> dict[str, object]:
+        """Print the estimate, and return its part of the JSON.  A refusal leaves the exit code to the verdict."""
+        try:
+            explanation = answers.explain()
+        except Unsupported as why:
+            say(f"not supported: {why}")
+            return {"explanation": {"settings": {}, "refusals": {"": str(why)}}}
+        if not self.as_json:
+            click.echo(f"\n{explanation}")
+        return {"explanation": explanation.to_dict()}
 
     def _add_covered_run(self, given: result.Guarantee) -> result.Guarantee | None:
         is_wanted = given._may_run_covered and given._leading._lacks_comparison
