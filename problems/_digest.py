@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import numpy as np
 
+from verify_rates._support.calls import once_for_each_object
 from verify_rates.problems._gradient_accumulation import Averaged
 from verify_rates.problems._known_constants import global_constants
 from verify_rates.problems._sums.problem import Sum
@@ -16,6 +17,7 @@ from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers.oracle import Oracle
 
 DATA = ("data", "held_out")  # options whose content counts, and not its source
+_FEWEST_SHARED = 2**20  # entries of an array
 
 
 class _Opaque(Exception):
@@ -29,7 +31,7 @@ def fingerprint_of(problem: Oracle) -> str | None:
         for part in _parts(problem):
             if isinstance(part, np.ndarray):
                 digest.update(f"{part.dtype} {part.shape}".encode())
-                digest.update(part.ravel().data)
+                digest.update(_digest_of_entries(part) if part.size >= _FEWEST_SHARED else part.ravel().data)
             else:
                 digest.update(f"{part!r}\0".encode())
     except _Opaque:
@@ -37,6 +39,13 @@ def fingerprint_of(problem: Oracle) -> str | None:
     return digest.hexdigest()[:32]
 
 
+@once_for_each_object
+def _digest_of_entries(array: np.ndarray) -> bytes:
+    """The problems of a sweep share their large arrays."""
+    return hashlib.sha256(array.ravel().data).digest()
+
+
+@once_for_each_object
 @np.errstate(all="ignore")
 def probe_problem(problem: Oracle) -> list[object]:
     """Return numbers that show a change in place of an array that the problem has made from its options."""

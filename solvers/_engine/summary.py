@@ -45,8 +45,8 @@ def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> 
         fields = zip(plan.shapes.items(), stacked["final"].T, strict=True)
         stored = {name: Stored(list(field), shape) for (name, shape), field in fields if name != ROUND_START}
         final = LastStates(cast(dict[str, np.ndarray], stored))
-    else:
-        final = by_field(stacked["final"])
+    else:  # kept records have no last states
+        final = by_field(stacked["final"]) if stacked["final"].size else {}
     return History(
         steps=plan.records,
         values={name: curves(plan, stacked["values"], stacked["sums"], j) for j, name in enumerate(plan.measures)},
@@ -59,7 +59,7 @@ def history_of(plan: Plan, trials: list[Trial], notes: Mapping[str, object]) -> 
         states=by_field(stacked["states"]) if plan.keep_states else None,
         diverged=stacked["diverged"],
         settings={**_settings(plan), **notes},
-        apart=drift_apart(plan, stacked["differences"], final),
+        apart=drift_apart(plan, stacked["differences"], final) if final else None,
     )
 
 
