@@ -1,6 +1,6 @@
 """The tuner against a plain grid of learning rates, on tasks that are drawn at random.
 
-    python benchmarks/drawn_tasks.py SEED [CASES] [NUMBER ...] [--phishing FILE] [--grids FILE]
+    python benchmarks/drawn_tasks.py SEED [CASES] [NUMBER ...] [--cheap] [--phishing FILE] [--grids FILE]
 
 The grid keeps the method's other values at their defaults, and tries 15 learning rates, a factor 2 apart, on two seeds.
 Sixteen other seeds measure the best three, of which the fastest counts.  The tuner has more freedom, so it should never
@@ -8,7 +8,14 @@ be much slower.  Both use compiled kernels, and compiling is not timed.
 
 A case counts if the grid arrives within 1,000 steps, or 300 for an accuracy.  It fails if the tuner has no time,
 crashes, or needs over 1.5 times the grid's steps (and 8 more).  A small gradient does not count on either side if the
-loss has risen above its start.  The script exits with 1 if any case fails.
+loss has risen above its start.
+
+Every tenth task trains a PyTorch network with sigmoid or tanh layers, whose loss may long stay at chance level.  Half
+of them ask for the least held-out loss after 300 steps.  Such a case counts if the grid learns, and it fails if the
+grid gains over 1.5 times as much on chance as the tuner.  These runs are slow, so the grid has one seed, and then four.
+
+With --cheap, all runs count as expensive: they get the cheap search, and three seeds measure its result.  The script
+exits with 1 if any case fails.
 """
 
 import argparse
@@ -21,7 +28,13 @@ import time
 import warnings
 from pathlib import Path
 
+import torch
+from sklearn.datasets import load_digits
+
 import verify_rates as vr
+from verify_rates._tuning import one_experiment
+from verify_rates._tuning.runs import budget, runner
+from verify_rates.solvers._caching.result_cache import Kept
 
 MUSHROOMS = str(Path(__file__).resolve().parents[1] / "tests" / "data" / "mushrooms.gz")
 TOP, RAND, RING = {"compressor": "topk:15%"}, {"compressor": "randk(k=8, scaled=true)"}, {"topology": "ring"}
@@ -37,6 +50,9 @@ METHODS = [
 BINARY = ["a9a", "digits", "breast_cancer", "phishing", MUSHROOMS]
 FAMILIES = ["logistic", "logistic", "svm", "nonconvex_logistic", "nonconvex_logistic", "softmax", "network"]
 RATES = [2.0**power for power in range(-10, 5)]
+LAYERS = {"sigmoid": torch.nn.Sigmoid, "tanh": torch.nn.Tanh}
+BUDGET, CHANCE = 300, math.log(10)
+LEARNT = 0.8 * CHANCE
 
 
 def draw(gen):
@@ -55,6 +71,32 @@ def draw(gen):
     return method, f"{family}({', '.join(options)})", {"data": data, "workers": workers, **goal, **extra}
 
 
+def draw_network(gen):
+    method, extra = gen.choice(METHODS)
+    network = gen.choice(["sigmoid", "sigmoid", "tanh"]), gen.choice([2, 3]), gen.choice([8, 32])
+    goal = gen.choice([
+        {"measure": "held_out_loss", "steps": BUDGET}, {"measure": "held_out_loss", "steps": BUDGET},
+        {"measure": "held_out_loss", "target": "70%"}, {"measure": "held_out_accuracy", "target": "60%"},
+    ])  # fmt: skip
+    extra = extra | ({"sampled": 2} if "sampled" in extra else {})
+    extra |= {"compressor": "randk:25%"} if extra.get("compressor") == RAND["compressor"] else {}
+    return method, network, {"data": "digits10", "workers": 4, **goal, **extra}
+
+
+def make_experiment(method, problem, task):
+    if isinstance(problem, str):
+        return vr.Experiment(method, problem, engine="numba", **task)
+    layer, depth, batch = problem
+    torch.manual_seed(0)
+    hidden = [part for inputs in [64, 32, 32][:depth] for part in (torch.nn.Linear(inputs, 32), LAYERS[layer]())]
+    X, y = load_digits(return_X_y=True)
+    X, y = torch.tensor(X / 16, dtype=torch.float32), torch.tensor(y)
+    model, n = torch.nn.Sequential(*hidden, torch.nn.Linear(32, 10)), task["workers"]
+    clients = [(X[first:1400:n], y[first:1400:n]) for first in range(n)]
+    made = vr.torch_problem(model, torch.nn.CrossEntropyLoss(), clients, batch=batch, held_out=(X[1400:], y[1400:]))
+    return vr.Experiment(method, made, **{name: task[name] for name in task.keys() - {"data", "workers"}})
+
+
 def raises_loss(experiment, steps):
     if experiment.measure != "grad_norm":
         return False
@@ -63,22 +105,32 @@ def raises_loss(experiment, steps):
 
 
 def steps_at(experiment, rate, seeds, seed, longer=1):
-    most = 300 if experiment.measure == "held_out_accuracy" else 1000
+    most = BUDGET if experiment.measure.startswith("held_out") else 1000
     experiment = experiment.replace(lr=rate, steps=longer * most, seeds=seeds, seed=seed)
     found = float(vr.simulate(experiment).time_to()["simulated_steps"])
     return found if found <= most and not raises_loss(experiment, found) else math.inf
 
 
+def loss_at(experiment, rate, seeds, seed, longer=1):
+    runs = vr.simulate(experiment.replace(lr=rate, seeds=seeds, seed=seed, every=BUDGET))
+    loss = float(runs.values["held_out_loss"][:, -1].mean())
+    return loss if loss < LEARNT else math.inf
+
+
 def by_grid(experiment):
-    first = {rate: steps_at(experiment, rate, 2, 100) for rate in RATES}
+    cost_at = loss_at if experiment.steps else steps_at
+    few, many = (2, 16) if experiment.engine == "numba" else (1, 4)
+    first = {rate: cost_at(experiment, rate, few, 100) for rate in RATES}
     best = [rate for rate in sorted(first, key=first.get)[:3] if first[rate] < math.inf]
-    return min(((steps_at(experiment, rate, 16, 200, 2), rate) for rate in best), default=(math.inf, math.nan))
+    return min(((cost_at(experiment, rate, many, 200, 2), rate) for rate in best), default=(math.inf, math.nan))
 
 
 def by_tuner(experiment):
     answer = vr.guarantee(experiment, over={"workers": [experiment.workers]}, tune=True, prove=False, jobs=1)
     (row,) = answer.to_frame().to_dict("records")
     steps, rate = (float(row.get(f"tuned_{name}") or "nan") for name in ("steps", "gamma"))
+    if experiment.steps:
+        return row["last_held_out_loss"], rate
     if steps < math.inf and experiment.measure == "grad_norm":  # reading a setting makes its untuned runs
         (setting,) = answer.values()
         return math.inf if raises_loss(setting.tuned, steps) else steps, rate
@@ -90,16 +142,24 @@ def timed(search, experiment):
     return *search(experiment), time.process_time() - began
 
 
+def compile_kernel(experiment):
+    vr.simulate(experiment.replace(lr=RATES[0], steps=2, seeds=2))
+
+
+def fails(task, tuned, plain):
+    return not CHANCE - plain <= 1.5 * (CHANCE - tuned) if "steps" in task else tuned > 1.5 * plain + 8
+
+
 def run_case(method, problem, task, grids):
-    """Return the steps, the learning rate and the CPU seconds of the grid, and then of the tuner if the case counts."""
-    experiment = vr.Experiment(method, problem, engine="numba", **task)
+    """Return the steps or the loss, the learning rate and the CPU seconds of the grid, and then of the tuner."""
+    experiment = make_experiment(method, problem, task)
     key = repr([method, problem, task | {"data": Path(task["data"]).stem}])
     if key not in grids:
-        steps_at(experiment, RATES[0], 2, 100)  # compiles
+        compile_kernel(experiment)
         grids[key] = timed(by_grid, experiment)
     if math.isinf(grids[key][0]):
         return grids[key], None
-    steps_at(experiment, RATES[0], 2, 100)
+    compile_kernel(experiment)
     try:
         return grids[key], timed(by_tuner, experiment)
     except Exception as error:  # a crash is a failure of this case, and the others still run
@@ -112,6 +172,7 @@ def read_arguments():
     parser.add_argument("seed", type=int)
     parser.add_argument("cases", type=int, nargs="?", default=20)
     parser.add_argument("numbers", type=int, nargs="*", help="of single cases")
+    parser.add_argument("--cheap", action="store_true", help="force the cheap search of expensive runs")
     parser.add_argument("--phishing", metavar="FILE", help="LIBSVM's data set; without it, its cases are left out")
     parser.add_argument("--grids", metavar="FILE", type=Path, help="keeps the grids' results for the next call")
     return parser.parse_args()
@@ -120,14 +181,18 @@ def read_arguments():
 def main():
     given = read_arguments()
     warnings.simplefilter("ignore")
+    one_experiment.store_of_setup = lambda *_: Kept()  # a stored tuning would take no time, and might be a forced one
+    if given.cheap:
+        runner.DEAR_SECONDS = runner.DEAR_MEASURING_SECONDS = budget.DEAR_SECONDS = 0
     grids = json.loads(given.grids.read_text()) if given.grids and given.grids.exists() else {}
     gen, failed, ratios, seconds = random.Random(given.seed), [], [], [0.0, 0.0]
-    for number, (method, problem, task) in enumerate(draw(gen) for _ in range(given.cases)):
+    for number in range(given.cases):
+        method, problem, task = draw_network(gen) if number % 10 == 9 else draw(gen)
         if task["data"] == "phishing":
             task["data"] = given.phishing
         if task["data"] is None or (given.numbers and number not in given.numbers):
             continue
-        where = f"{Path(task['data']).name}, {task['workers']} workers, {task['target']}"
+        where = f"{Path(task['data']).name}, {task['workers']} workers, {task.get('target', 'last loss')}"
         name = f"{number} | {method} | {problem} | {where}"
         (plain, its_rate, its_seconds), by_search = run_case(method, problem, task, grids)
         if given.grids:
@@ -138,12 +203,12 @@ def main():
         tuned, rate, used = by_search
         ratios.append(tuned / plain)
         seconds = [seconds[0] + used, seconds[1] + its_seconds]
-        failed += [number] * (tuned > 1.5 * plain + 8)
+        failed += [number] * fails(task, tuned, plain)
         both = f"grid {plain:g} at {its_rate:.3g}, {its_seconds:.1f} s | tuner {tuned:g} at {rate:.3g}, {used:.1f} s"
         print(f"{name} | {both}{' | FAILS' * (number in failed)}", flush=True)
     print(
         f"{len(failed)} of {len(ratios)} cases fail {failed}; the tuner needs {statistics.median(ratios or [0]):.2f} "
-        f"of the grid's steps in the median, and {seconds[0]:.0f} CPU s against {seconds[1]:.0f}"
+        f"of the grid's steps or loss in the median, and {seconds[0]:.0f} CPU s against {seconds[1]:.0f}"
     )
     sys.exit(bool(failed))
 

@@ -42,7 +42,7 @@ def test_a_survey_crosses_the_flat_ranges_on_both_sides(best):
     def error(place):
         return min(0.9, 0.1 + abs(place - best))
 
-    assert survey_step_sizes(lambda a, b: error(a) < error(b), lambda place: error(place) < 0.8) == best
+    assert survey_step_sizes(lambda a, b: error(a) < error(b), error) == best
 
 
 @pytest.mark.slow

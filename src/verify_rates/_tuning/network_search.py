@@ -91,6 +91,12 @@ class NetworkSearch:
             latency, bandwidth = format_quantity("latency", link.latency), format_quantity("bandwidth", link.bandwidth)
             self.announce(f"runs at {latency} and {bandwidth}")
             self._tune(link)
+        for link, favourites in self.favourites.items():
+            for choice in favourites[:1]:  # the answer shows this run, so it is a candidate too
+                self.tuners[link].measure_prediction(choice)
+        for link, space in self.spaces.items():
+            for part in filter(None, [space, self.single_batch_space(space)]):
+                self._value_tuners[link].measure_leaders(part)
 
     def _tune(self, link: Link) -> None:
         """Tune on one network.  SGD goes first, so that the method can take over its runs."""

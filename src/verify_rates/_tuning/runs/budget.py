@@ -18,10 +18,10 @@ from verify_rates._tuning.runs.entrant import Entrant
 from verify_rates._tuning.runs.joint_search import JointSearch
 from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.seed_counts import DEAR_SECONDS
-from verify_rates._tuning.runs.step_size_search import BETTER, STALLED, guess_start, survey_step_sizes
+from verify_rates._tuning.runs.step_size_search import BETTER, STALLED, guess_start
 from verify_rates.errors import UsageError
 
-RACE = 1 / 8, 1 / 3  # the shares of the budget that dear runs get before the whole
+RACE = 1 / 8, 1 / 3  # the shares of the budget that expensive runs get before the whole
 SURVIVORS = 4, 2, 1  # the step sizes that remain after each of these lengths
 
 
@@ -50,14 +50,11 @@ def tune_within_budget(entrant: Entrant, steps: int) -> tuple[Choice, float]:
     runner = entrant.runner.fit_to_cost(task, settings := entrant.complete(choice), steps)
     seeds = max(runner.training_seeds, min(runner.affordable_seeds(task, settings, steps, DEAR_SECONDS), runner.seeds))
     runs = Schedules(replace(runner, training_seeds=seeds), task, settings)
-    shares = RACE if runner.is_dear else (1, 1)
-    short, middle = (min(steps, runs.round_up(share * steps)) for share in shares)
-
-    # Short runs are noisy, and favour other step sizes than long ones.  So they only drop the worse half.
-    gammas = _survey(runs, short)
-    for length, count in zip((short, middle, steps), SURVIVORS, strict=True):
-        gammas = sorted(gammas, key=partial(runs.mean_final_error, steps=length))[:count]
-    gamma = runs.tune_gamma(gammas[0], steps) if runner.is_dear else _climb(runs, gammas[0], steps)
+    guess = guess_start(runs.runner, task, settings).gamma
+    short, middle = (min(steps, runs.round_up(share * steps)) for share in RACE)
+    if not (runner.is_dear and (winner := _race(runs, guess, (short, middle, steps)))):
+        winner, middle = runs.survey(guess, steps, enough=STALLED)[0], steps
+    gamma = runs.tune_gamma(winner, steps) if runner.is_dear else _climb(runs, winner, steps)
     if math.isinf(error := runs.mean_final_error(gamma, steps)):
         raise UsageError(f"the runs diverge at every learning rate down to {gamma:.1g}.")
     if not entrant.entry.open_values:
@@ -69,19 +66,23 @@ def tune_within_budget(entrant: Entrant, steps: int) -> tuple[Choice, float]:
     return other, its_gamma
 
 
-def _survey(runs: Schedules, steps: int) -> list[float]:
-    """Return widely spaced step sizes around the best one, in the order of their trials."""
-    guess = 2.0 ** round(math.log2(guess_start(runs.runner, runs.task, runs.settings).gamma))
-    enough = (BETTER if runs.runner.is_dear else STALLED) * runs.runner.first_error(runs.task)
-    errors: dict[float, float] = {}
+def _race(runs: Schedules, guess: float, lengths: tuple[int, int, int]) -> float | None:
+    """Return the step size that wins in ever longer runs; None if the short ones cannot tell.
 
-    def error_at(log_factor: float) -> float:
-        return errors.setdefault(guess * 2**log_factor, runs.mean_final_error(guess * 2**log_factor, steps))
-
-    survey_step_sizes(lambda one, other: error_at(other) > error_at(one), lambda one: error_at(one) < enough)
-    return list(errors)
+    On a plateau, the shortest steps have the lowest loss, so a race would drop just those that leave it later.  That
+    is to be feared if no short run has learnt anything, or if the whole budget adds nothing to it.
+    """
+    short, _, steps = lengths
+    gammas = runs.survey(guess, short, enough=BETTER)
+    if not runs.has_learnt(gammas[0], short):
+        return None
+    early_share = runs.share_of_start(gammas[0], short)
+    # Short runs are noisy, and favour other step sizes than long ones.  So they only drop the worse half.
+    for length, count in zip(lengths, SURVIVORS, strict=True):
+        gammas = sorted(gammas, key=partial(runs.mean_final_error, steps=length))[:count]
+    return gammas[0] if runs.share_of_start(gammas[0], steps) < BETTER * early_share else None
 
 
 def _climb(runs: Schedules, gamma: float, steps: int) -> float:
     """Tune the step size by factors of 2, and then of sqrt(2)."""
-    return runs.tune_gamma(runs.tune_gamma(gamma, steps), steps, stride=0.5)
+    return runs.tune_gamma(runs.tune_past_plateau(gamma, steps), steps, stride=0.5)

@@ -37,10 +37,12 @@ def leaves_target(
 ) -> bool:
     """Return whether a run that reaches eps in about the ``needed`` steps later lies above it.
 
-    Beyond the stable step sizes, a logistic loss does not blow up: its error cycles, or returns in short bursts, which
-    a median misses.  So without noise a single error decides.  With noise, the mean over the second half of the later
-    steps does.  It gets no tolerance, since lucky seeds also pass a learning rate whose floor is just above the target.
+    Noise leaves a floor at a constant step size, and so do the corners of a loss.  So the mean over the second half of
+    the later steps decides.  It gets no tolerance, since a run also passes the target if its floor is just above it.
     Without convexity, the gradient may rise for a while as a run leaves a plateau, so both halves must lie above.
+
+    Beyond the stable step sizes, a logistic loss does not blow up: its error cycles, or returns in short bursts, which
+    a mean can miss.  So in a convex run without noise, a single high error decides too.
 
     >>> steps = np.arange(60)
     >>> once, late = np.r_[9, np.zeros(40), 9, np.zeros(18)], np.r_[9, np.zeros(40), np.full(19, 2)]
@@ -50,17 +52,17 @@ def leaves_target(
     True
     >>> leaves_target(steps, late, 1, 1, is_noisy=True, is_convex=False)
     False
+    >>> leaves_target(steps, np.r_[9, 0.9, 0.9, np.full(57, 1.2)], 1, 1, is_noisy=False, is_convex=False)
+    True
     """
     if (own_steps := arrival(steps, errors, eps)) < np.inf:  # `needed` may be an estimate
         needed = max(needed, own_steps)
     later = errors[steps > STAYS * needed]
-    if is_convex and not is_noisy:
-        return bool(later.max(initial=0) > VISIBLE_FACTOR * eps)
+    if is_convex and not is_noisy and later.max(initial=0) > VISIBLE_FACTOR * eps:
+        return True
     if steps[-1] < LONG_ENOUGH * needed:
         return False
     first, second = (half.mean() for half in np.array_split(later, 2))
-    if not is_noisy:
-        return bool(min(first, second) > VISIBLE_FACTOR * eps)
     return bool(second > eps and (is_convex or first > eps))
 
 
@@ -107,6 +109,16 @@ def extrapolate_arrival(steps: np.ndarray, errors: np.ndarray, eps: float) -> fl
     (_, earlier, late), (_, then, now) = _medians_of_thirds(errors), _medians_of_thirds(steps)
     rate = np.log(np.divide(earlier, late)) / (now - then)
     return float(now + (np.log(late / eps) / np.maximum(rate, 0) if late > eps else 0))
+
+
+def has_spikes(errors: np.ndarray) -> bool:
+    """Return whether some error of the second half lies far above the usual ones.
+
+    >>> has_spikes(np.r_[np.ones(50), 40, np.ones(9)]), has_spikes(0.5 ** np.arange(60))
+    (True, False)
+    """
+    _, *later = _medians_of_thirds(errors)
+    return bool(errors[len(errors) // 2 :].max() > FAR_ABOVE * max(later) > 0)
 
 
 def is_rising(errors: np.ndarray) -> bool:

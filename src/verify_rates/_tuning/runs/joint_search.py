@@ -13,7 +13,6 @@ import math
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple
 
 import numpy as np
 
@@ -24,6 +23,7 @@ from verify_rates._support.significant_digits import round_to_digits
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs.coordinates import DIGITS, Coordinate
 from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.measured_runs import Found
 from verify_rates._tuning.runs.runner import MAX_STABILITY_STEPS, Convergence, Runner
 from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.seed_counts import FEWEST_RECORDS, TRIAL_SECONDS
@@ -32,12 +32,11 @@ from verify_rates._tuning.runs.step_size_search import (
     HORIZON_GROWTH,
     MAX_HALVINGS,
     PATIENCE,
-    STALLED,
     UNMOVED,
     Ending,
     Start,
     Tuned,
-    survey_step_sizes,
+    tune_coarsely,
 )
 from verify_rates.solvers._engine.arrival import STAYS
 from verify_rates.solvers._engine.batched_measures import LARGE_DATA
@@ -59,13 +58,6 @@ SLACK = 1.15  # the trials of a descent are cut at this multiple of the fewest s
 LONGEST_RUNS, MAX_WORK = 40, 400_000
 
 Point = tuple[float, ...]
-
-
-class Found(NamedTuple):
-    """A choice with its tuned values, and its run with the seeds of the search."""
-
-    choice: Choice
-    tuned: Tuned
 
 
 class JointSearch:
@@ -91,7 +83,7 @@ class JointSearch:
         self._scores_last_error = False  # in place of the steps to the target
         self._rejected: dict[Point, float] = {}  # the steps of runs that have arrived, and then left the target
         self._has_surveyed = False
-        self._has_gained = False  # by the last descent
+        self._may_gain = False  # by a further descent
 
     def search(self, start: Start) -> Found:
         """Return the fastest values, or else those that come nearest to the target."""
@@ -119,7 +111,7 @@ class JointSearch:
                 return found
 
         for turn in range(1, DESCENTS):
-            if not (self._has_gained or (turn == 1 and self._is_cheap)):
+            if not (self._may_gain or (turn == 1 and self._is_cheap)):
                 break
             point = self._descend(point, direction=(-1) ** turn)
         choice, gamma = self._read(point)
@@ -189,13 +181,12 @@ class JointSearch:
         """Tune the length of a step alone."""
         along = np.eye(len(point))[0]
 
-        def has_learnt(move: float) -> bool:
-            return self._score(point + move * along) < self._score_of_miss(STALLED)
+        def error_of_miss(move: float) -> float:
+            return self._target * (self._score(point + move * along) / self._horizon - 1)
 
-        if self._entrant.task.is_accuracy:
-            again, self._has_surveyed = self._has_surveyed and self._runner.is_dear, True
-            point = point + survey_step_sizes(partial(self._is_better, point, along), has_learnt, again=again) * along
-        return self._climb(point, axis=0)
+        again, self._has_surveyed = self._has_surveyed and self._runner.is_dear, True
+        move = tune_coarsely(self._entrant.task, partial(self._is_better, point, along), error_of_miss, again=again)
+        return self._clipped(point + move * along)
 
     def _climb(self, point: np.ndarray, axis: int) -> np.ndarray:
         """Double or halve one coordinate while that helps."""
@@ -216,7 +207,7 @@ class JointSearch:
 
     def _descend(self, point: np.ndarray, direction: int) -> np.ndarray:
         """Return the best stable point after one descent.  Its first simplex lies in this direction, 1 or -1."""
-        before = self._fewest_steps
+        before, rejected = self._fewest_steps, len(self._rejected)
         earlier = self._horizon, self._scores, self._arrivals
         # Only runs of one length record the same steps.  Among others, a record at a lucky step would decide.
         if SLACK * self._fewest_steps < GAIN * self._horizon:
@@ -230,7 +221,9 @@ class JointSearch:
         if self._fastest_stable() is None:
             self._horizon, self._scores, self._arrivals = earlier
         best = self._fastest_stable() or min(self._scores, key=self._scores.__getitem__)
-        self._has_gained = self._scores[best] < GAIN * before
+        # Runs that leave the target have drawn this descent away from those that stay.  The next one tests each leader.
+        was_misled = not rejected and bool(self._rejected)
+        self._may_gain = self._scores[best] < GAIN * before or was_misled
         return np.array(best)
 
     def _run_nelder_mead(self, point: np.ndarray, direction: int) -> None:

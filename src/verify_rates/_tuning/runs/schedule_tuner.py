@@ -22,6 +22,7 @@ from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.curves import resample_seeds, round_up_to_rounds
 from verify_rates._tuning.runs.runner import DECIMALS, FRESH_SEED_OFFSET, MAX_STEPS, Convergence, Run, Runner
 from verify_rates._tuning.runs.step_size_search import (
+    BETTER,
     MAX_HALVINGS,
     MIN_STEPS_TO_STALL,
     PATIENCE,
@@ -30,6 +31,7 @@ from verify_rates._tuning.runs.step_size_search import (
     Start,
     StepSizeSearch,
     Tuned,
+    survey_step_sizes,
 )
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED
 
@@ -101,6 +103,32 @@ class Schedules:
             log_gamma -= 1
         return 2 ** climbed(lambda candidate, other: error_at(candidate) < error_at(other), log_gamma, [stride], ends)
 
+    def tune_past_plateau(self, gamma: float, steps: int, stride: float = 1) -> float:
+        """Do the same, but survey distant step sizes too if the climb leaves a loss at its start."""
+        gamma = self.tune_gamma(gamma, steps, stride)
+        if not self.task.is_training or self.has_learnt(gamma, steps):
+            return gamma
+        return self.tune_gamma(self.survey(gamma, steps, enough=BETTER)[0], steps)
+
+    def survey(self, guess: float, steps: int, enough: float) -> list[float]:
+        """Return widely spaced step sizes around the best one, sorted by their final errors."""
+        guess, shares = 2.0 ** round(math.log2(guess)), dict[float, float]()
+
+        def share_at(log_factor: float) -> float:
+            gamma = guess * 2**log_factor
+            return shares.setdefault(gamma, self.share_of_start(gamma, steps))
+
+        survey_step_sizes(lambda one, other: share_at(other) > share_at(one), share_at, enough=enough)
+        return sorted(shares, key=shares.__getitem__)
+
+    def has_learnt(self, gamma: float, steps: int) -> bool:
+        """Return whether the final error is clearly below the first one."""
+        return self.share_of_start(gamma, steps) < BETTER
+
+    def share_of_start(self, gamma: float, steps: int) -> float:
+        first = self.runner.first_error(self.task)
+        return 1 + (self.mean_final_error(gamma, steps) - first) / (abs(first) or 1)  # a loss may be negative
+
     def interpolate_length(self, lengths: tuple[int, int], errors: tuple[float, float], eps: float) -> float:
         """Estimate the length at which the error is eps, from the final errors at a short and a long one.
 
@@ -142,7 +170,7 @@ class ScheduleSearch(StepSizeSearch):
         runs = self._runs
         longest = runs.round_up(min(max_steps, MAX_STEPS))
         short, long = 0, min(longest, runs.round_up(start.steps))
-        gamma_by_length = {0: start.gamma, long: runs.tune_gamma(start.gamma, long)}
+        gamma_by_length = {0: start.gamma, long: runs.tune_past_plateau(start.gamma, long)}
 
         def error_at(length: int) -> float:
             return runs.mean_final_error(gamma_by_length[length], length)
@@ -157,7 +185,7 @@ class ScheduleSearch(StepSizeSearch):
             if is_long and runs.relative_error(error) > STALLED * runs.relative_error(error_at(short)):
                 return runs.report_miss(gamma_by_length[long], long, Ending.STALLS)
             short, long = long, min(2 * long, longest)
-            gamma_by_length[long] = runs.tune_gamma(gamma_by_length[short], long, stride=-1)
+            gamma_by_length[long] = runs.tune_past_plateau(gamma_by_length[short], long, stride=-1)
 
         # If the first guess has reached it, halve the length until one fails.
         while not short and (half := runs.shorten(long, 2)):

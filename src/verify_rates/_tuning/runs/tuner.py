@@ -2,7 +2,8 @@
 
 ``Tuner.tune`` searches the choices of H, delay, compression and batch for the fewest seconds.  It tunes the step
 size of each choice with few seeds.  That favours lucky runs, so fresh seeds, which had no part in the search, then
-measure the winner.  ``leader_on`` returns the fastest measured choice, and ``measure_closely`` its reported time.
+measure the winner.  All such runs are kept in ``measured``.  ``leader_on`` returns the fastest one on the grid, and
+``measure_closely`` the time that is reported.
 
 The prediction on the problem's quadratic model says where the tuning starts.  Once runs have confirmed it, it also
 rules out choices that lie far behind.  Where the method is plain SGD, as local SGD is at H = 1, ``adopt`` takes over
@@ -20,7 +21,8 @@ from verify_rates._pricing.settings import Choice, batches_of
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs.divergence import extrapolate_arrival
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.runner import FEW_STEPS, MAX_STEPS, ROUNDING, Record, Run
+from verify_rates._tuning.runs.measured_runs import MeasuredRuns
+from verify_rates._tuning.runs.runner import FEW_STEPS, MAX_STEPS, ROUNDING, Record
 from verify_rates._tuning.runs.schedule_tuner import Schedules
 from verify_rates._tuning.runs.search_space import SearchSpace
 from verify_rates._tuning.runs.seed_counts import COSTLY_FACTOR, MEASURING_SECONDS, factor_on_seeds
@@ -76,9 +78,12 @@ class Tuner:
         self._special_case = special_case
         self._searched: dict[Choice, Tuned] = {}  # with the few seeds of the search
         self._search_steps: dict[Choice, float] = {}  # the steps of these searches
-        self._confirmed_runs: dict[Choice, Tuned] = {}  # with fresh seeds
         self._adopted: dict[Choice, Tuned] = {}  # the searches of SGD
-        self._reported: dict[tuple[Choice, Run], Tuned] = {}  # with many seeds
+        self.measured = MeasuredRuns()
+
+    @property
+    def has_searched(self) -> bool:
+        return bool(self._searched)
 
     def adopt(self, sgd: Tuner) -> None:
         """Take over what the tuning of SGD has found so far.
@@ -90,26 +95,26 @@ class Tuner:
         values = self._special_case.values
         for choice, tuned in sgd._searched.items():
             self._adopted[values | choice] = tuned
-        for choice, tuned in sgd._confirmed_runs.items():
-            self._store_if_faster(values | choice, tuned)
+        for choice, tuned in sgd.measured.list_confirmed():
+            self._store_measured(values | choice, tuned)
 
-    def measure_again(self, choice: Choice, gamma: float, steps: float, length: float) -> Tuned:
+    def measure_again(self, choice: Choice, gamma: float, steps: float, length: float) -> None:
         """Measure a tuned choice with this plan's seeds.  It has needed so many steps, in a run of this length."""
         runs = self.runs_at(choice)
-        tuned = runs.measure_at_or_below(gamma, runs.expected_steps(steps, length))
-        self._store_if_faster(choice, tuned)
-        return tuned
+        self._store_measured(choice, runs.measure_at_or_below(gamma, runs.expected_steps(steps, length)))
+
+    def confirm_miss(self, choice: Choice, missed: Tuned) -> None:
+        """Keep the run of another search that has not reached the target."""
+        self._store_measured(choice, self.runs_at(choice).confirm(missed))
 
     def measure_closely(self, choice: Choice, confirmed: Tuned) -> Tuned:
         """Return the time that is reported.  It depends on no rival, and it stands even if it is longer."""
-        if confirmed.ending is not Ending.REACHED:
-            return confirmed
-        key = choice, confirmed.convergence.run
-        if key not in self._reported:
-            self._reported[key] = self._measure_with_more_seeds(choice, confirmed)
-        return self._reported[key]
+        key, reported = (choice, confirmed.gamma), self.measured.reported
+        if key not in reported:
+            reported[key] = self._measure_with_more_seeds(choice, confirmed, may_shrink=not self.is_final)
+        return reported[key]
 
-    def _measure_with_more_seeds(self, choice: Choice, confirmed: Tuned) -> Tuned:
+    def _measure_with_more_seeds(self, choice: Choice, confirmed: Tuned, *, may_shrink: bool) -> Tuned:
         runs, known = self.runs_at(choice), confirmed.convergence
         affordable = runs.runner.affordable_seeds(runs.task, runs.settings, STAYS * known.steps, MEASURING_SECONDS)
         fullest = runs.with_seeds(self._entrant.plan.most_seeds).fit_to_cost(known.steps).runner
@@ -120,7 +125,7 @@ class Tuner:
 
         runs = runs.with_seeds(factor * runs.runner.seeds)
         # If the few seeds were lucky, a learning rate that nobody has given may still shrink.
-        measure = runs.measure if self.is_final else runs.measure_at_or_below
+        measure = runs.measure_at_or_below if may_shrink else runs.measure
         tuned = measure(confirmed.gamma, runs.expected_steps(known.steps, known.run.steps))
         return tuned._replace(ending=Ending.DIVERGES) if tuned.convergence.diverged else tuned
 
@@ -151,8 +156,10 @@ class Tuner:
         convergence = self.runs_at(choice).run(gamma, PATIENCE * expected, fresh=True)
         if math.isinf(convergence.steps):
             return math.nan
-        self._store_if_faster(choice, Tuned(gamma, convergence, PATIENCE * expected, Ending.REACHED))
-        return convergence.steps
+        confirmed = self._store_measured(choice, Tuned(gamma, convergence, PATIENCE * expected, Ending.REACHED))
+        if (choice, gamma) in self.measured.reported:  # many seeds have run, and they overrule the few
+            convergence = self._measure_with_more_seeds(choice, confirmed, may_shrink=False).convergence
+        return convergence.steps if convergence.steps < math.inf else math.nan
 
     def _is_far_behind_prediction(self, choice: Choice) -> bool:
         """Return whether a short run falls too slowly to arrive within the patience of a long one.
@@ -180,19 +187,19 @@ class Tuner:
         ``expected`` has the predicted best one, and its runners-up.
         """
         is_predicted = bool(expected) and not self.contradicts_prediction(expected[0])
-        if is_predicted and not self._is_brief(expected[0], self._confirmed_runs):
+        if is_predicted and not self._is_brief(expected[0], self.measured):
             best = self._search_near_prediction(space, expected)
         else:
             best = self._search_widely(space, expected)
 
         self._measure(best)
-        if self._is_brief(best, self._searched) and self._confirmed_runs[best].convergence.run.seeds > 1:
+        if self._is_brief(best, self._searched) and self.measured[best].convergence.run.seeds > 1:
             self._measure_close_neighbours(space, best)
 
         if is_predicted:  # fresh seeds have measured the predicted choice, which owes nothing to luck
             return
         # If fresh seeds need clearly more steps than the search did, the winner has won by luck.
-        confirmed = self._confirmed_runs.get(best)
+        confirmed = self.measured.get(best)
         if confirmed and confirmed.convergence.steps > LUCKY * self._search_steps.get(best, math.inf):
             self._search_again_after_luck(space, best)
 
@@ -209,7 +216,7 @@ class Tuner:
 
     def _search_widely(self, space: SearchSpace, expected: Sequence[Choice]) -> Choice:
         """Search without trust in the prediction.  Choices that have runs come first, and limit the later runs."""
-        predicted_and_measured = self._confirmed_runs.keys() & expected[:1]
+        predicted_and_measured = self.measured.keys() & expected[:1]
         for choice in (*self._adopted, *predicted_and_measured):
             self._tune_gamma(space, choice, math.inf)
         # Steps vary with the seeds, so the search looks two grid points far.
@@ -235,15 +242,15 @@ class Tuner:
             visited.add(centre)
             for choice in space.neighbours(centre):
                 leader = self._fastest_confirmed(space) or lucky
-                tuned = self._confirmed_runs[leader]
+                tuned = self.measured[leader]
                 seconds = space.seconds(leader, min(tuned.convergence.steps, tuned.horizon))
                 max_steps = space.costs.max_steps_within(space.link, choice, seconds)
-                if choice not in self._confirmed_runs and self._tune_gamma(space, choice, max_steps) <= max_steps:
+                if choice not in self.measured and self._tune_gamma(space, choice, max_steps) <= max_steps:
                     self._measure(choice)
             centre = self._fastest_confirmed(space)
 
     def _fastest_confirmed(self, space: SearchSpace) -> Choice | None:
-        return space.pick_fastest({choice: tuned.convergence.steps for choice, tuned in self._confirmed_runs.items()})
+        return space.pick_fastest({choice: tuned.convergence.steps for choice, tuned in self.measured.items()})
 
     def _is_brief(self, choice: Choice, known: Mapping[Choice, Tuned]) -> bool:
         """Return whether the choice is known to converge within a few rounds.
@@ -262,7 +269,7 @@ class Tuner:
             return
         if not self.is_final:
             tuned = self._confirm(choice, tuned)
-        self._store_if_faster(choice, tuned)
+        self._store_measured(choice, tuned)
 
     def _confirm(self, choice: Choice, found: Tuned) -> Tuned:
         """Return what fresh seeds measure at the step size of the search, or at a refined one."""
@@ -276,7 +283,7 @@ class Tuner:
             return runs.confirm(found)
 
         # The search has ended at the predicted step size and steps, so it needs no refinement.
-        known = self._confirmed_runs.get(choice)
+        known = self.measured.get(choice)
         if known and known.convergence.steps <= LUCKY * steps:
             return known
         return runs.measure_at_or_below(gamma, steps)
@@ -285,11 +292,11 @@ class Tuner:
         """Return the fastest measured choice on this network, or else the one that came nearest to the accuracy."""
         best = self._fastest_confirmed(space)
         if best is not None:
-            return best, self._confirmed_runs[best]
-        found = self._adopted | self._searched | self._confirmed_runs
+            return best, self.measured[best]
+        found = {**self._adopted, **self._searched, **self.measured}
         tried = {choice: tuned for choice, tuned in found.items() if choice in space}
         nearest = min(tried, key=lambda choice: tried[choice].convergence.relative_error)
-        if tried[nearest].ending is Ending.REACHED and nearest not in self._confirmed_runs:
+        if nearest not in self.measured:
             self._measure(nearest)
             return self.leader_on(space)
         return nearest, tried[nearest]
@@ -307,11 +314,11 @@ class Tuner:
         sgd_choice = self._as_choice_of_sgd(choice)
         return self._entrant.runs_at(choice) if sgd_choice is None else self._entrant.sgd.runs_at(sgd_choice)
 
-    def _store_if_faster(self, choice: Choice, tuned: Tuned) -> None:
-        known = self._confirmed_runs.get(choice)
-        if known is None or tuned.convergence.steps < known.convergence.steps:
-            self._confirmed_runs[choice] = tuned
+    def _store_measured(self, choice: Choice, tuned: Tuned) -> Tuned:
+        kept = self.measured.add(choice, tuned)
+        if self.measured[choice] is tuned:
             self._count_bits(choice, tuned)
+        return kept
 
     def _count_bits(self, choice: Choice, tuned: Tuned) -> None:
         """Tell the cost model what the runs have sent, if the length of a message depends on the data."""
@@ -355,7 +362,7 @@ class Tuner:
         """Store a finished search, and return its steps."""
         self._searched[choice] = tuned
         self._search_steps[choice] = tuned.convergence.steps
-        if choice not in self._confirmed_runs:
+        if choice not in self.measured:
             self._count_bits(choice, tuned)
         return tuned.convergence.steps
 

@@ -5,13 +5,13 @@ then tunes the values at its winner, and descends once more, since another momen
 neighbour inherits the values, and gets a search of its own if it comes close.  It also does if it is the first with
 its delay and compression, or the first with or without exact gradients.
 
-If the grid is one choice, as in a sweep, a single joint search is all that runs.
+If the grid is one choice, as in a sweep, a single joint search is all that runs, unless fresh seeds reject its result.
 """
 
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -19,9 +19,10 @@ from verify_rates._pricing.settings import DELTA, Choice, batches_of
 from verify_rates._tuning.question.entries import DELAY
 from verify_rates._tuning.question.plan import CONSTANT
 from verify_rates._tuning.runs.entrant import Entrant
-from verify_rates._tuning.runs.joint_search import Found, JointSearch
+from verify_rates._tuning.runs.joint_search import JointSearch
+from verify_rates._tuning.runs.measured_runs import Found
 from verify_rates._tuning.runs.search_space import BETTER, SearchSpace
-from verify_rates._tuning.runs.step_size_search import Ending, Start, Tuned
+from verify_rates._tuning.runs.step_size_search import LUCKY, Ending, Start, Tuned
 from verify_rates._tuning.runs.tuner import NEAR_BEST, RETRY_FACTOR, Tuner
 
 MAX_SEARCHES = 3  # of neighbours, on one network
@@ -38,7 +39,6 @@ class ValueTuner:
         # The keys are choices on the grid, without the values.
         self._searched: dict[Choice, Found] = {}
         self._search_steps: dict[Choice, float] = {}
-        self._measured: dict[Choice, Found] = {}
         self._has_own_values: set[Choice] = set()
         self._searches_left = 0
 
@@ -65,33 +65,66 @@ class ValueTuner:
             self._measure(grid.descend(partial(self._steps_of, grid), self._search_steps, [leader]))
 
     def best_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
-        """Return the fastest choice with the time that is reported."""
-        choice, tuned = self.leader_on(space)
-        return choice, self._tuner.measure_closely(choice, tuned)
+        """Return the fastest choice with the time that is reported, or else the one that came nearest to the target."""
+        self.measure_leaders(space)
+        reported = self._rank(space, self._tuner.measured.list_reported())
+        return self._with_values(reported[0]) if reported else self.leader_on(space)
+
+    def measure_leaders(self, space: SearchSpace) -> None:
+        """Give many seeds to the leader, and to each further run that is clearly faster than all their times.
+
+        Their runs serve other networks too.  So a caller with several networks does this for all before it reads any.
+        """
+        self._measure_closely(space)
+        if self._was_overturned(space):  # the tuned values have fitted the luck of their seeds
+            self._tuner.tune(space)
+            self._measure_closely(space)
+
+    def _measure_closely(self, space: SearchSpace) -> None:
+        fastest = math.inf
+        for choice, tuned in self._rank_confirmed(space):
+            if LUCKY * space.seconds(choice, tuned.convergence.steps) >= fastest:
+                return
+            fastest = min(fastest, space.seconds(choice, self._tuner.measure_closely(choice, tuned).convergence.steps))
+
+    def _was_overturned(self, space: SearchSpace) -> bool:
+        """Return whether only the joint search has run, and fresh seeds miss the target that its seeds have reached."""
+        if self.needs_grid(space) or self._tuner.has_searched or min(self._search_steps.values()) == math.inf:
+            return False
+        reported = self._rank(space, self._tuner.measured.list_reported())
+        return all(found.tuned.ending is not Ending.REACHED for found in reported)
 
     def leader_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
-        """Return the fastest measured choice with its values, or else the one that came nearest to the target."""
+        """Return the fastest confirmed choice with its values, or else the one that came nearest to the target."""
+        return self._with_values(self._rank_confirmed(space)[0])
 
-        def rank(found: Found, factor: float = 1) -> tuple[float, float]:
-            run = found.tuned.convergence
-            return factor * space.seconds(found.choice, run.steps), run.relative_error
+    def _rank_confirmed(self, space: SearchSpace) -> list[Found]:
+        if self.needs_grid(space):
+            self._tuner.leader_on(space)  # if no run has reached the target, this confirms the nearest
+        return self._rank(space, self._tuner.measured.list_confirmed())
 
-        grid = _without_values(space)
-        tuned = [found for choice, found in self._measured.items() if choice in grid]
-        if not self.needs_grid(space):
-            return min(tuned, key=rank)
-        usual = self._best_at_usual_values(space)
-        return min((found for found in tuned if rank(found) < rank(usual, BETTER)), key=rank, default=usual)
+    def _rank(self, space: SearchSpace, runs: Iterable[Found]) -> list[Found]:
+        """Sort the runs that this network offers.  Tuned values must be clearly better than the usual ones."""
+        grid = _without_values(space) if self._has_open_values else space
 
-    def _best_at_usual_values(self, space: SearchSpace) -> Found:
-        choice, tuned = self._tuner.leader_on(space)
+        def is_offered(choice: Choice) -> bool:
+            return Choice({name: choice[name] for name in grid.values if name in choice}) in grid
+
+        def cost(found: Found) -> tuple[float, float]:
+            run, factor = found.tuned.convergence, BETTER if found.choice in space else 1
+            return factor * space.seconds(found.choice, run.steps), run.relative_error if math.isinf(run.steps) else 0
+
+        return sorted((found for found in runs if is_offered(found.choice)), key=cost)
+
+    def _with_values(self, found: Found) -> Found:
+        choice, tuned = found
         return Found(choice | self._entrant.open_values_at(choice) if self._has_open_values else choice, tuned)
 
     def _choose_start(self, space: SearchSpace) -> tuple[Choice, Start]:
         """Start at the grid's winner, or else at the values that theory suggests."""
         entrant, choice = self._entrant, space.mildest
         if self.needs_grid(space):
-            choice, tuned = self._best_at_usual_values(space)
+            choice, tuned = self._with_values(Found(*self._tuner.leader_on(space)))
             if tuned.ending is Ending.REACHED:
                 return choice, self._start_after(tuned)
         choice |= entrant.first_values_at(choice)
@@ -153,10 +186,9 @@ class ValueTuner:
         """Measure a searched choice with fresh seeds."""
         with_values, tuned = self._searched[choice]
         if tuned.ending is Ending.REACHED:
-            tuned = self._tuner.measure_again(with_values, tuned.gamma, tuned.convergence.steps, tuned.horizon)
-        known = self._measured.get(choice)
-        if known is None or tuned.convergence.steps <= known.tuned.convergence.steps:
-            self._measured[choice] = Found(with_values, tuned)
+            self._tuner.measure_again(with_values, tuned.gamma, tuned.convergence.steps, tuned.horizon)
+        else:
+            self._tuner.confirm_miss(with_values, tuned)
 
 
 def _without_values(space: SearchSpace) -> SearchSpace:
