@@ -104,9 +104,9 @@ def time(title, seconds, accuracy=""):
         ((10, 9, 10.3), (12, 10.4, 13.5), "1.20 (1.01 to 1.50), faster"),
         ((100, 100, 100), (112, 112, 112), "1.12 (1.12 to 1.12), faster"),
         ((10, 8, 12), (10.96, 10, 16), "1.1 (0.83 to 2.0), a tie"),
-        ((10, 8, 12), (NAN, INF, INF), "only A arrives"),
-        ((INF, INF, INF), (10, 8, 12), "only B arrives"),
-        ((NAN, INF, INF), (INF, INF, INF), "neither arrives"),
+        ((10, 8, 12), (NAN, INF, INF), "only A reaches the target"),
+        ((INF, INF, INF), (10, 8, 12), "only B reaches the target"),
+        ((NAN, INF, INF), (INF, INF, INF), "neither reaches the target"),
     ],
 )
 def test_a_gain_names_a_winner_only_beyond_the_intervals(own, rival, said):

@@ -58,7 +58,7 @@ class Gain:
         """By the rule with which ``compare`` names a winner."""
         arrived = [time.title for time in (self.own, self.rival) if time.arrives]
         if len(arrived) < 2:
-            return f"only {arrived[0]} arrives" if arrived else "neither arrives"
+            return f"only {arrived[0]} reaches the target" if arrived else "neither reaches the target"
         return _verdict(self.own.point, self.rival.point)
 
     def __str__(self) -> str:
