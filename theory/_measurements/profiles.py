@@ -1,5 +1,5 @@
 """Measured compute times, read from PyTorch's profiler, a Chrome trace or a table:
-``compute=read_profile(...)`` is their mean.
+``compute=read_profile(...)`` gives each worker its own mean.
 """
 
 from __future__ import annotations
@@ -44,7 +44,7 @@ class Profile(Told):
     source : the file or files.
     remarks : doubts about how a table was read.
 
-    ``float(profile)`` is the mean duration, so it can be passed as a compute time.
+    As a compute time, it gives each worker its own mean.  ``float(profile)`` is the mean over all of them.
 
     >>> float(Profile({("0", "compute"): (1.0, 3.0)}, "by hand", "none"))
     2.0

@@ -27,6 +27,7 @@ from verify_rates.solvers.method import Method, _BuiltIn, at, get_method
 from verify_rates.solvers.oracle import Compressor
 from verify_rates.theory._notation import units
 from verify_rates.theory._timeline.coins import expected_time
+from verify_rates.theory._timeline.compute_times import read_compute
 from verify_rates.theory._timeline.encoding import without_time
 from verify_rates.theory._timeline.exchange import table, too_long, workers_of_a_region
 from verify_rates.theory._timeline.line import timeline
@@ -61,6 +62,7 @@ class Network:
             raise nearest(name, ARGUMENTS, "argument of a network")
         if missing := [name for name in NEEDED if name not in self.given]:
             raise UsageError(f"a network has a compute time, a latency, a bandwidth and a size; give {missing[0]} too.")
+        self.given["compute"] = read_compute(self.given["compute"], self.given.get("n"))
         asked(_BuiltIn("gd"), **{name: value for name, value in self.given.items() if name != "collective"})
         self._rounds: dict[object, LetteredRound | None] = {}
         self._messages: Messages | None = None

@@ -11,14 +11,16 @@ workers' links differ, each one sends when it is ready, and an average ends with
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from functools import lru_cache
+import zlib
+from collections.abc import Callable, Mapping
+from functools import cache, lru_cache
 from typing import NamedTuple
 
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._notation import units
+from verify_rates.theory._timeline.compute_times import read_compute
 from verify_rates.theory._timeline.question import Costs, Question
 from verify_rates.theory._timeline.stragglers import Durations, _Drawn, draw_samples, durations, varies
 from verify_rates.theory._timeline.symbolic_round import LetteredRound
@@ -27,7 +29,8 @@ from verify_rates.theory._timeline.tasks.simulate import CostOf
 
 SAMPLE = 2**17  # times that stand for a distribution
 WIDEST = 10  # standard deviation over mean; the sample's mean then has a standard error of 3 %
-MOST_KINDS = 64  # different entries in a list with distributions; each gets a sample
+FULL_SAMPLES = 64  # more different distributions get shorter samples, which take no more memory together
+MOST_KINDS = 2**14  # different entries in a list with distributions; a sample then has 512 times
 TASKS = 2**18  # of one simulation
 DELAYS = 32  # a simulation lasts at least so many times the longest delay
 SETTLING = 8  # the first of so many parts of a simulation is not counted
@@ -125,11 +128,12 @@ class RandomTimes(NamedTuple):
     ) -> np.ndarray:
         """Return the time of so many gradients in each round.  The draws are places in the stored samples."""
         seconds = count * self.batches * np.array([0.0 if isinstance(own, str) else own for own in each])[workers]
-        for text in dict.fromkeys(own for own in each if isinstance(own, str)):
-            here = np.array([own == text for own in each])[workers]
-            if here.any():
-                places = of_round if _is_per_round(text) else draws
-                seconds[here] = self.of_gradients(count, each.index(text))[places[here]]
+        one_of_kind = {own: worker for worker, own in enumerate(each)}
+        kinds = np.array([one_of_kind[own] for own in each])[workers]
+        for worker in np.unique(kinds):
+            if isinstance(text := each[worker], str):
+                here, places = kinds == worker, of_round if _is_per_round(text) else draws
+                seconds[here] = self.of_gradients(count, worker).take(places[here], mode="wrap")
         return seconds
 
     def of_gradients(self, count: float, worker: int) -> np.ndarray:
@@ -139,7 +143,7 @@ class RandomTimes(NamedTuple):
         if not isinstance(own, str):
             return np.array([batches * own])
         summands = 1 if _is_per_round(own) else max(1, round(batches))
-        sums = _sums(own, summands)
+        sums = _sampler(_sample_length(self.distribution))(own, summands)
         return sums if batches == summands else sums * (batches / summands)
 
 
@@ -163,46 +167,61 @@ def _slow_down_links(
             gaps[:, number] -= sending[target] * (slowest - slowness[:, pattern.tasks[source].stream[1]])
 
 
-def of_each_worker(compute: object, n: int) -> tuple[str | float, ...]:
+def of_each_worker(compute: object, n: int, *, needs_pace: bool = True) -> tuple[str | float, ...]:
     """The checked distribution or seconds of each worker, from one for all or from a list.
+
+    Any distribution tells who arrives first, but a mean pace needs one without heavy tails.
 
     >>> of_each_worker(["10ms", "exponential(mean=1s)"], 2)
     (0.01, 'exponential(mean=1s)')
     """
+    compute = read_compute(compute, n)
     given = list(compute) if isinstance(compute, (list, tuple)) else [compute] * n
     if len(given) != n:
         raise UsageError(f"compute holds {len(given)} times for {n} workers; give one for all, or one for each.")
     times = tuple(one if isinstance(one, str) and varies(one) else units.seconds(one, "compute") for one in given)
     kinds = list(dict.fromkeys(times))
     if varies(kinds) and len(kinds) > MOST_KINDS:
-        raise UsageError(f"with distributions, compute may hold {MOST_KINDS} different entries, not {len(kinds)}.")
-    for distribution in (one for one in kinds if isinstance(one, str)):
-        mean_of(distribution)  # refuses one whose pace cannot be estimated
+        raise UsageError(f"with distributions, compute may hold {MOST_KINDS:,} different entries, not {len(kinds):,}.")
+    length = _sample_length(times)
+    for distribution in (one for one in kinds if isinstance(one, str) and needs_pace):
+        _require_pace(distribution, length)
     return times
 
 
-def mean_of(distribution: str) -> float:
-    """The mean seconds of a batch."""
+@lru_cache(maxsize=MOST_KINDS)
+def _require_pace(distribution: str, length: int) -> None:
     kind = durations(distribution)
     if kind.heavy:
         raise UsageError(f"{distribution} has no finite variance, so its pace cannot be estimated; raise tail above 2.")
-    sample = _sums(distribution, 1)
+    sample = _sampler(length)(distribution, 1)
     if sample.std() > WIDEST * sample.mean():
         raise UsageError(
             f"{distribution} is too wide for its pace to be estimated; "
             f"its standard deviation may be at most {WIDEST} times its mean."
         )
-    return kind.mean
 
 
-@lru_cache(maxsize=64)
-def _sums(distribution: str, count: int) -> np.ndarray:
-    """A sample of the sum of so many independent times."""
-    rng = np.random.default_rng(count)
-    if count == 1:
-        return durations(distribution).draw(rng, SAMPLE)
-    half = count // 2
-    return _sums(distribution, half) + rng.permutation(_sums(distribution, count - half))
+@lru_cache(maxsize=8)
+def _sample_length(distributions: str | tuple[str | float, ...]) -> int:
+    """It is a power of 2."""
+    kinds = 1 if isinstance(distributions, str) else len(set(distributions))
+    return SAMPLE >> ((kinds - 1) // FULL_SAMPLES).bit_length()
+
+
+@cache
+def _sampler(length: int) -> Callable[[str, int], np.ndarray]:
+    @lru_cache(maxsize=FULL_SAMPLES * SAMPLE // length)
+    def sums(distribution: str, count: int) -> np.ndarray:
+        """A sample of the sum of so many independent times."""
+        # Short samples have seeds of their own, so that their errors average out over the workers.
+        rng = np.random.default_rng(count if length == SAMPLE else (count, zlib.crc32(distribution.encode())))
+        if count == 1:
+            return durations(distribution).draw(rng, length)
+        half = count // 2
+        return sums(distribution, half) + rng.permutation(sums(distribution, count - half))
+
+    return sums
 
 
 def _play(

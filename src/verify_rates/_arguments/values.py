@@ -47,6 +47,7 @@ with later():
     from verify_rates.theory._notation.numbers import number as evaluated
     from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory._sums import as_arguments, classes_of, letters_in_sum, with_numbers
+    from verify_rates.theory._timeline.compute_times import as_plain_list, read_compute, slowest_of
 
 CLASSES = ("delta", "Delta2", "omega")  # constants of a compressor, each of which names its class
 NUMBERS = ("L", "mu", "sigma2", "zeta2_star", "initial_value")  # of a class of problems
@@ -267,6 +268,8 @@ def reads(function: Callable[..., Any], letters: Callable[[dict[str, Any]], dict
         for name, wrap in (("problem", wrap_problem), ("compressor", wrap_compressor)):
             if not isinstance(given.get(name), str | Mapping | None):
                 given[name] = wrap(given[name])
+        if not isinstance(given.get("compute"), str | float | None):
+            given["compute"] = _read_compute(function.__name__, given["compute"], given.get("n"))
         _read_learning_rate(given)
         as_typed = given
         given = {name: float(value) if isinstance(value, Default) else value for name, value in given.items()}
@@ -310,6 +313,12 @@ def _with_network(given: dict[str, object]) -> dict[str, object]:
     if not isinstance(network, Mapping):
         raise UsageError(f"network is a dict of latency, bandwidth, compute and size, not a {type(network).__name__}.")
     return joined(network, given)
+
+
+def _read_compute(function: str, compute: object, n: object) -> object:
+    if function == "stragglers":  # it draws from all times of a profile
+        return as_plain_list(compute)
+    return slowest_of(compute) if function in ("plan", "decide") else read_compute(compute, n)
 
 
 def _read_learning_rate(given: dict[str, object]) -> None:

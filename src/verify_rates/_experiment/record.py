@@ -49,6 +49,7 @@ from verify_rates.solvers.oracle import Oracle
 
 with later():
     from verify_rates._pricing import run_seconds
+    from verify_rates._pricing.speeds import with_plain_speeds
     from verify_rates.solvers._unused_arguments import unused_parts
     from verify_rates.theory._measurements.traces import is_frame, read_trace
 
@@ -468,7 +469,7 @@ def read_network(network: object, problem: Oracle) -> Frozen[object] | None:
         raise UsageError(f"network is a dict of latency, bandwidth, compute and size, not a {type(network).__name__}.")
     for name in sorted(network.keys() - run_seconds.NETWORK_OPTIONS):
         raise nearest(name, run_seconds.NETWORK_OPTIONS, "option of a network")
-    given = {name: _own_copy(value) for name, value in network.items() if value is not None}
+    given = {name: _own_copy(value) for name, value in with_plain_speeds(network).items() if value is not None}
     if is_frame(trace := given.get("trace")):  # it may change, and a record may not
         given["trace"] = read_trace(trace, gaps=str(given.pop("gaps", "hold")))
     return Frozen(run_seconds.with_renewed_defaults(given, problem))

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
 
 from verify_rates import _runs
@@ -12,7 +11,7 @@ from verify_rates._experiment.parts import as_run
 from verify_rates._experiment.record import LEARNING_RATES, Experiment, in_numbers, is_schedule
 from verify_rates._pricing.workload import default_size
 from verify_rates._support.lazy_imports import later
-from verify_rates.errors import Unsupported, UsageError
+from verify_rates.errors import UsageError
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.sampled.runs import only_the_start
 from verify_rates.solvers._hyper.open_values import tied_value, values_without_default
@@ -24,8 +23,10 @@ from verify_rates.solvers.compressors._two_way import TwoWay, two_way
 from verify_rates.solvers.method import at
 
 with later():
-    from verify_rates._pricing.arrivals import FirstToFinish, has_speeds
+    from verify_rates._pricing.arrivals import FirstToFinish
+    from verify_rates._pricing.run_arrivals import arrivals_on
     from verify_rates._pricing.run_seconds import RunClock, with_defaults
+    from verify_rates._pricing.speeds import has_speeds
     from verify_rates.problems._edits import require_unedited
 
 TRIAL_RATE = 1e-9  # the learning rate of a single step that only shows the settings and the initial error
@@ -67,10 +68,8 @@ def find_arrivals(experiment: Experiment) -> FirstToFinish | None:
     if not follows_speeds(experiment):
         return None
     setup = setup_of(first_step(experiment._with(network=None)))
-    with suppress(Unsupported, UsageError):  # such runs have no seconds either, and whoever asks for these is told why
-        clock = RunClock(setup, with_defaults(experiment.network or {}, experiment._problem))
-        return clock.arrivals(has_tau=_has_tau(experiment))
-    return None
+    network = with_defaults(experiment.network or {}, experiment._problem)
+    return arrivals_on(setup, network, has_tau=_has_tau(experiment))
 
 
 def _has_tau(experiment: Experiment) -> bool:

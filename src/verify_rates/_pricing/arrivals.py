@@ -7,7 +7,7 @@ Runs that are timed on it must take the same arrivals, or a slow worker would de
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import dataclass
 from functools import lru_cache
 
@@ -21,12 +21,6 @@ from verify_rates.theory._timeline.stragglers import varies
 MAX_AGE = 1024  # a run keeps at most so many earlier models, unless the user asks for more
 SHORT_LINES, EARLY_UPDATES = 1024, 512  # the few long time lines of a pace would leave early times several % off
 UNEVEN = 1.1  # between the workers' fractions of the updates; a smaller factor is not worth a word
-
-
-def has_speeds(network: Mapping[str, object]) -> bool:
-    """Return whether the network has a time for each worker, random times, or links of their own speeds."""
-    compute = network.get("compute")
-    return isinstance(compute, list | tuple) or varies(compute) or network.get("relative_bandwidth") is not None
 
 
 def with_oldest_age(workers: AsynchronousWorkers) -> AsynchronousWorkers:

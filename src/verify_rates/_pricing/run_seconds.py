@@ -14,14 +14,14 @@ from typing import Any, cast
 
 import numpy as np
 
-from verify_rates._pricing.arrivals import FirstToFinish, has_speeds, with_oldest_age
+from verify_rates._pricing.arrivals import FirstToFinish, with_oldest_age
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, READERS, Link
 from verify_rates._pricing.bandwidth_trace import STARTS, read_recording, require_fixed_speeds
 from verify_rates._pricing.costs import describe_exchange
 from verify_rates._pricing.messages import Messages
 from verify_rates._pricing.number_formats import format_number, format_quantity
 from verify_rates._pricing.settings import Choice
-from verify_rates._pricing.speeds import Speeds, read_speeds
+from verify_rates._pricing.speeds import Speeds, has_speeds, read_speeds, with_plain_speeds
 from verify_rates._pricing.trace_costs import TraceCosts
 from verify_rates._pricing.workload import DEFAULT_COMPUTE, batches_of_gradient, default_size
 from verify_rates._support.ignored_warning import warn_of_ignored
@@ -40,7 +40,8 @@ from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import ARGUMENTS, INSTANT, Network
 from verify_rates.theory._timeline import question
 from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers, timing
-from verify_rates.theory._timeline.asynchronous.work import asynchronous, work_of
+from verify_rates.theory._timeline.asynchronous.work import asynchronous, roughly_asynchronous, work_of
+from verify_rates.theory._timeline.compute_times import read_compute
 from verify_rates.theory._timeline.line import is_simulated, timeline
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
 from verify_rates.theory._timeline.stragglers import varies
@@ -92,11 +93,13 @@ def as_given(network: Mapping[str, object]) -> dict[str, object]:
 class RunClock:
     """Turns the steps of a run into seconds.
 
-    ``network`` has arguments of a time line, and those of ``compare`` for a trace and for unequal links.
+    ``network`` has arguments of a time line, and those of ``compare`` for a trace and for unequal links.  Unless it
+    ``gives_seconds``, it only tells who arrives.
     """
 
-    def __init__(self, setup: Setup, network: Mapping[str, object]) -> None:
-        network = as_given(with_renewed_defaults(network, setup.problem))
+    def __init__(self, setup: Setup, network: Mapping[str, object], *, gives_seconds: bool = True) -> None:
+        network = as_given(with_renewed_defaults(with_plain_speeds(network), setup.problem))
+        self._gives_seconds = gives_seconds
         setup._require_unchanged("compressor")
         self._setup = setup
         self._method = setup.as_it_ran().method
@@ -114,13 +117,16 @@ class RunClock:
             latency, bandwidth = self._recording.ranges(latency, bandwidth)
         asked["latency"] = LATENCY if latency is None else latency
         asked["bandwidth"] = BANDWIDTH if bandwidth is None else bandwidth
-        compute, factors = asked.setdefault("compute", DEFAULT_COMPUTE), asked.pop("relative_bandwidth", None)
+        asked["compute"] = compute = read_compute(asked.get("compute", DEFAULT_COMPUTE), setup.problem.n)
+        factors = asked.pop("relative_bandwidth", None)
         self._asked = asked
         self._given = _arguments(setup, asked)
 
         self._speeds = Speeds(compute, random="", workers=None)
         if has_speeds(network):
-            self._speeds = read_speeds(compute, factors, is_sampled=bool(self._given["sampled"]))
+            self._speeds = read_speeds(
+                compute, factors, is_sampled=bool(self._given["sampled"]), needs_pace=gives_seconds
+            )
             self._speeds.require_workers([self._given["n"]])
         self._is_simulated = is_simulated(self._method, self._hyper, self._given | {"compute": self._speeds.mean})
         self.is_asynchronous = is_simulated(self._method, self._hyper, {"sampled": self._given["sampled"]})
@@ -149,11 +155,14 @@ class RunClock:
         operations = every_word(self._method, at(self._method.hypers(**self._hyper), 0))
         return self._setup.batches * batches_of_gradient(self._setup.problem, operations)
 
-    def _workers_on(self, link: Mapping[str, float]) -> AsynchronousWorkers:
+    def _workers_on(self, link: Mapping[str, float], *, is_rough: bool = False) -> AsynchronousWorkers:
         hyper = constants(self._method, self._method.hypers(**self._hyper))
-        each = of_each_worker(self._speeds.random or self._speeds.mean, self._given["n"])
+        each = of_each_worker(
+            self._speeds.random or self._speeds.mean, self._given["n"], needs_pace=self._gives_seconds
+        )
         times = RandomTimes(each, self._batches, self._speeds.bandwidths)
-        return asynchronous(self._method, hyper, times, self._given["sampled"], hyper.tau, {**self._given, **link})
+        make = roughly_asynchronous if is_rough else asynchronous
+        return make(self._method, hyper, times, self._given["sampled"], hyper.tau, {**self._given, **link})
 
     @cached_property
     def _workers(self) -> AsynchronousWorkers:
@@ -163,11 +172,12 @@ class RunClock:
     def _steps_per_round(self) -> int:
         return work_of(self._method, constants(self._method, self._method.hypers(**self._hyper))).steps
 
-    def arrivals(self, *, has_tau: bool = True) -> FirstToFinish | None:
+    def arrivals(self, *, has_tau: bool = True, is_rough: bool = False) -> FirstToFinish | None:
         """Return the ``delays`` with which runs follow this clock; None if it does not decide who arrives."""
         if not self._has_arrivals:
             return None
-        return FirstToFinish(self._workers if has_tau else with_oldest_age(self._workers))
+        workers = self._workers_on({}, is_rough=True) if is_rough else self._workers
+        return FirstToFinish(workers if has_tau else with_oldest_age(workers))
 
     @cached_property
     def _followed(self) -> FirstToFinish | None:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
 from verify_rates._pricing.number_formats import format_quantity
@@ -17,8 +17,9 @@ from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
 from verify_rates.solvers._value_lists import split_list
 from verify_rates.theory._notation import units
-from verify_rates.theory._timeline.random_pace import mean_of, of_each_worker
-from verify_rates.theory._timeline.stragglers import varies
+from verify_rates.theory._timeline.compute_times import as_plain_list, read_compute
+from verify_rates.theory._timeline.random_pace import of_each_worker
+from verify_rates.theory._timeline.stragglers import durations, varies
 
 MAX_NAMED = 3  # groups of alike workers, in a sentence
 
@@ -59,20 +60,34 @@ class Speeds(NamedTuple):
         )
 
 
-def read_speeds(compute: object, relative_bandwidth: object = None, *, is_sampled: bool = False) -> Speeds:
+def has_speeds(network: Mapping[str, object]) -> bool:
+    """Return whether the network has a time for each worker, random times, or links of their own speeds."""
+    compute = read_compute(network.get("compute"))
+    return isinstance(compute, list | tuple) or varies(compute) or network.get("relative_bandwidth") is not None
+
+
+def with_plain_speeds(network: Mapping[str, object]) -> dict[str, object]:
+    """Return the network with lists for arrays, iterators and profiles, so that it can be kept and compared."""
+    readers = {"compute": read_compute, "relative_bandwidth": as_plain_list}
+    return {name: readers[name](value) if name in readers else value for name, value in network.items()}
+
+
+def read_speeds(
+    compute: object, relative_bandwidth: object = None, *, is_sampled: bool = False, needs_pace: bool = True
+) -> Speeds:
     """Read the arguments ``compute`` and ``relative_bandwidth``.
 
-    ``is_sampled`` says that each step draws only some of the workers.
+    ``is_sampled`` says that each step draws only some of the workers.  For ``needs_pace``, see ``of_each_worker``.
 
     >>> read_speeds(["10ms", "10ms", "40ms"]).describe("batch")
     'a batch takes 10 ms on 2 and 40 ms on 1 of them'
     """
-    given = as_list(compute)
+    given = as_list(read_compute(compute))
     if not given:
         raise UsageError("compute must hold at least one time.")
     bandwidths = () if relative_bandwidth is None else _read_factors(relative_bandwidth)
-    times = of_each_worker(given if len(given) > 1 else given[0], len(bandwidths) or len(given))
-    means = [mean_of(time) if isinstance(time, str) else time for time in times]
+    times = of_each_worker(given if len(given) > 1 else given[0], len(bandwidths) or len(given), needs_pace=needs_pace)
+    means = [durations(time).mean if isinstance(time, str) else time for time in times]
     if min(means) == 0:
         raise UsageError("compute must be above 0, or more steps would cost nothing.")
 
@@ -89,7 +104,7 @@ def read_speeds(compute: object, relative_bandwidth: object = None, *, is_sample
 
 
 def _read_factors(given: object) -> tuple[float, ...]:
-    parts = split_list(given, "relative_bandwidth") if isinstance(given, str) else as_list(given)
+    parts = split_list(given, "relative_bandwidth") if isinstance(given, str) else as_list(as_plain_list(given))
     factors = tuple(as_number(part, "relative_bandwidth") for part in parts)
     if len(factors) < 2 or not all(0 < factor < math.inf for factor in factors):
         raise UsageError(f"relative_bandwidth takes a positive factor for each worker, as 1,1,0.1, not {given!r:.60}.")

@@ -12,6 +12,7 @@ K = n, a round takes exactly as long as a synchronous one.
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import NamedTuple
@@ -30,6 +31,17 @@ from verify_rates.theory._timeline.tasks.simulate import Cost
 
 SERVERS = "dedicated_servers"  # the one collective that needs nothing of the workers that are still computing
 ROUNDS = 3  # that are followed; the first one starts from values that all know
+OF_AN_UPLOAD = (
+    "latency",
+    "bandwidth",
+    "size",
+    "shapes",
+    "compressor",
+    "bytes_share",
+    "value_bits",
+    "encode",
+    "topology",
+)
 REFUSED = {
     "chance": "tosses a shared coin",
     "delay": "also has a queue",
@@ -84,25 +96,44 @@ class _Reading(EventWorld):
         return Value(self, (frozenset([("stale", self.round)]),))
 
 
+class _RoughReading(_Reading):
+    def chance(self, p: float) -> bool:
+        return p > 0.5
+
+
 @cached_by_step
 def work_of(method: Method, hyper: Hyper) -> Work:
     """Unsupported unless a round is one read, the worker's own work, and one mean."""
     for word in sorted(REFUSED.keys() & words_used(method, hyper)):
         raise _refusal(method, f"it {REFUSED[word]}")
     steps = period_steps(method, hyper)
-    world = _Reading(Workers(encodes=True))
+    world = _read_rounds(method, hyper, steps, _Reading(Workers(encodes=True)))
+    require_steady(method, hyper, world.round * steps, steps)
+    if fault := _fault(world):
+        raise _refusal(method, fault)
+    return _work_in(world, steps)
+
+
+def _rough_work_of(method: Method, hyper: Hyper) -> Work:
+    """The gradients and the first message of any round.  Coins fall on their likelier side."""
+    steps = period_steps(method, hyper)
+    return _work_in(_read_rounds(method, hyper, steps, _RoughReading(Workers(encodes=True))), steps)
+
+
+def _read_rounds(method: Method, hyper: Hyper, steps: int, world: _Reading) -> _Reading:
     s = world.start(method, hyper, frozenset())
     for world.round in range(ROUNDS):
         world.tasks, world.reads = [], 0
         for t in range(world.round * steps, (world.round + 1) * steps):
             s = method.state(*map(world.settle, method.step(s, world, hyper, t)))
-    require_steady(method, hyper, world.round * steps, steps)
-    if fault := _fault(world):
-        raise _refusal(method, fault)
-    *own, sent = world.tasks
-    assert sent.load is not None
-    gradients = sum(task.word == "grad" for task in own)
-    return Work(steps, gradients, len(own) - gradients, sent.load)
+    return world
+
+
+def _work_in(world: _Reading, steps: int) -> Work:
+    loads = [task.load for task in world.tasks if task.load] or [Load(1, dense=True)]
+    before_sending = itertools.takewhile(lambda task: not task.load, world.tasks)
+    compressions = sum(task.word != "grad" for task in before_sending)
+    return Work(steps, sum(task.word == "grad" for task in world.tasks), compressions, loads[0])
 
 
 def _fault(world: _Reading) -> str:
@@ -141,6 +172,20 @@ def asynchronous(
     reply = Cost(0.0, float(question.costs.latency))
     transfer = sum(alone) - sum(reply)
     return AsynchronousWorkers(times, work.gradients, encoding, buffer, tau, reply, reply, transfer)
+
+
+def roughly_asynchronous(
+    method: Method, hyper: Hyper, times: RandomTimes, buffer: int, tau: int, network: Mapping[str, object]
+) -> AsynchronousWorkers:
+    """Workers whose update costs its gradients and one upload.  They give any method arrivals, but no seconds."""
+    link = {name: network[name] for name in OF_AN_UPLOAD if name in network}
+    question = asked(method, hyper, compute=1.0, n=len(times.distribution), **link)  # type: ignore[arg-type]
+    if question.costs.links:
+        raise _refusal(method, "a table of links names no server; give one link, and relative_bandwidth")
+    work, costs = _rough_work_of(question.method, question.hyper), question.costs
+    reply, upload = Cost(0.0, float(costs.latency)), float(costs.transfer(work.load, 1))
+    encoding = work.compressions * float(costs.encode)
+    return AsynchronousWorkers(times, work.gradients, encoding, buffer, tau, reply, reply, upload)
 
 
 def _average(question: Question, load: Load, senders: int, n: int) -> Cost:

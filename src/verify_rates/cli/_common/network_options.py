@@ -19,7 +19,7 @@ OPTIONS = (
     click.option("--gaps", help="What long intervals of the trace are: hold (the default), zero (outages) or error."),
     click.option(
         "--compute",
-        type=Measured("slowest"),
+        type=Measured("speeds"),
         multiple=True,
         help="Time of one batch, or its distribution (default: 10ms); several: one a worker.",
     ),

@@ -26,12 +26,16 @@ with later():
     from verify_rates.theory._measurements.models import read_model
     from verify_rates.theory._measurements.profiles import Profile, read_profile
     from verify_rates.theory._notation import units
+    from verify_rates.theory._timeline.compute_times import read_compute
 
 FEW = 10_000  # fewer bytes or bit/s than this, without a unit, are probably meant in another unit
 
 
 class Measured(click.ParamType):
-    """The ``role`` is compute, slowest (of the compute times), latency, bandwidth, size (of a model), message or d."""
+    """The ``role`` is latency, bandwidth, size (of a model), message, d, or one of three for compute times.
+
+    Of a profile, "compute" gives a list, "speeds" times that fit any number of workers, and "slowest" one time.
+    """
 
     name = "text"
 
@@ -42,8 +46,10 @@ class Measured(click.ParamType):
         if not isinstance(value, str):
             return value
         (kind, _, name), role = value.partition(":"), self.role
-        if kind == "profile" and role in ("compute", "slowest"):
-            means = profile(name).per_worker
+        if kind == "profile" and role in ("compute", "slowest", "speeds"):
+            means = (measured := profile(name)).per_worker  # it refuses a worker with several streams
+            if role == "speeds":
+                return read_compute(measured)
             return max(means) if role == "slowest" else means if len(means) > 1 else means[0]
         if kind == "model" and role in ("size", "d"):
             model = read_model(name)

@@ -1,0 +1,48 @@
+"""Make an experiment's runs follow its workers' speeds, also where the clock cannot give them seconds.
+
+Uniform arrivals would be another task: slow workers would deliver their data as often as fast ones.  So the compute
+times always decide who arrives.  Only the transfers may be simplified, and a warning says how.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from verify_rates._pricing.arrivals import FirstToFinish
+from verify_rates._pricing.bandwidth_trace import read_recording
+from verify_rates._pricing.run_seconds import RunClock, with_defaults
+from verify_rates._support.ignored_warning import warn_of_ignored
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.history import Setup
+from verify_rates.solvers.compressors._two_way import TwoWay
+
+FOLLOWED = "the arrivals follow the workers' speeds"
+
+
+def arrivals_on(setup: Setup, network: Mapping[str, object], *, has_tau: bool) -> FirstToFinish | None:
+    """Return the ``delays`` of the runs; None if the network does not decide who arrives."""
+    link = _with_constant_link(with_defaults(network, setup.problem))
+    compressor = setup.compressor
+    if compressor and not isinstance(compressor, TwoWay) and compressor.bits(setup.problem.d) is None:
+        if "bytes_share" not in link:
+            warn_of_ignored(f"{FOLLOWED}, but the messages of {compressor.name} vary, and count as whole vectors")
+        link.setdefault("bytes_share", 1.0)
+    clock = RunClock(setup, link, gives_seconds=False)
+    try:
+        return clock.arrivals(has_tau=has_tau)
+    except (Unsupported, UsageError) as why:
+        arrivals = clock.arrivals(has_tau=has_tau, is_rough=True)  # it refuses what no arrivals can follow
+        warn_of_ignored(
+            f"{FOLLOWED}, but an update is charged only for its gradients and one transfer on the worker's own link. "
+            f"The runs have no seconds, for this reason: {str(why).rstrip('.')}"
+        )
+        return arrivals
+
+
+def _with_constant_link(network: dict) -> dict[str, object]:
+    """Replace a trace by its means."""
+    latency, bandwidth = network.get("latency"), network.get("bandwidth")
+    if recording := read_recording(network.pop("trace", None), network.pop("gaps", None), latency, bandwidth):
+        warn_of_ignored(f"{FOLLOWED}, but only at the mean bandwidth and latency of {recording.name}")
+        network["latency"], network["bandwidth"] = recording.ranges(latency, bandwidth)
+    return network
