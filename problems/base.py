@@ -283,10 +283,10 @@ class Problem(abc.ABC):
                 f"a point of {self.name} has shape ({self.d},) or ({self.n}, {self.d}), not {tuple(x.shape)}."
             )
         if type(self).__module__.startswith("verify_rates."):
-            return self._gradients(x, gens, xp)
-        return 1 * self._gradients(1 * x, gens, xp)  # a user's family may write on its point, and reuse its array
+            return self._exact_or_drawn(x, gens, xp)
+        return 1 * self._exact_or_drawn(1 * x, gens, xp)  # a user's family may write on its point, and reuse its array
 
-    def _gradients(self, x: np.ndarray, gens: list[np.random.Generator] | None, xp: ModuleType) -> np.ndarray:
+    def _exact_or_drawn(self, x: np.ndarray, gens: list[np.random.Generator] | None, xp: ModuleType) -> np.ndarray:
         if gens is None or not self.stochastic:
             return self._full(x, xp)
         if len(gens) != self.n:
