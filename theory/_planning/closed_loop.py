@@ -104,14 +104,14 @@ class Rule:
         except ZeroDivisionError:  # a power underflows at a long delay
             return math.inf
 
-    def policy(self, every: int) -> Policy:
-        """It chooses anew once in so many steps.  It remembers its choice, so it serves one course."""
+    def policy(self, every: int, own: Policy | None = None) -> Policy:
+        """It chooses anew once in so many steps, or asks ``own``.  It remembers its choice, so it serves one course."""
         latest = (0, 1.0)
 
         def choose(step: int, bandwidth: float, latency: float) -> Setting:
             nonlocal latest
             if step % every == 0:
-                latest = self.choice(bandwidth, latency)
+                latest = own(step, bandwidth, latency) if own else self.choice(bandwidth, latency)
             return latest
 
         return choose
@@ -151,6 +151,7 @@ class Course:
     Attributes
     ----------
     tau, delta : the choice of each step that was followed.
+    measured : the bandwidth on which that choice could rest.
     applied : the messages that are in the model after each step.
     ready, done : the seconds until that model is there, and until the messages of all these steps have arrived.
 
@@ -180,11 +181,14 @@ class Course:
         self._under_way: deque[float] = deque()  # the arrivals of the messages that are not yet applied
         self.tau, self.applied = array("q"), array("q")
         self.delta, self.ready, self.done = array("d"), array("d"), array("d")
+        self.measured = array("d")
 
     def follow(self, steps: int) -> None:
         """Go on until there are so many steps."""
         for step in range(len(self.tau), steps):
-            tau, delta = self._policy(step, *self._meter.read(self._clock))
+            bandwidth, latency = self._meter.read(self._clock)
+            tau, delta = self._policy(step, bandwidth, latency)
+            self.measured.append(bandwidth)
             self._clock += self._compute
             self._send(self._bits(delta), self._latencies(delta))
             while len(self._under_way) > tau:

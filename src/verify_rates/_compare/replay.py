@@ -86,7 +86,7 @@ def _why_no_experiment(entrant: Entrant, point: Point) -> str:
     if entrant.entry.is_asynchronous:
         return "it is asynchronous; write one with its buffer as sampled, and a compute time for each worker"
     if entrant.entry.adapts:
-        return "DeCo's rule changes its delay and its compression during the run, which simulate does not do"
+        return "a rule changes its delay and its compression during the run, which simulate does not do"
     if entrant.messages and entrant.messages.is_counted:
         return "its messages vary in length, and only compare can time these"
     return ""

@@ -14,6 +14,7 @@ from verify_rates._compare.answer.text import is_verdict_first
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.compare_bars import MOST_NETWORKS, bars_figure
+from verify_rates._plots.compare_choices import choices_figure
 from verify_rates._plots.compare_errors import errors_figure
 from verify_rates._plots.compare_gap import gap_figure
 from verify_rates._plots.compare_seconds import seconds_figure
@@ -35,8 +36,9 @@ def draw(
     bits: str = "up",
     bands: bool = False,
     panel: str | None = None,
+    start: int = 0,
 ) -> Figure:
-    """``part`` is "seconds", "errors" or "gap"."""
+    """``part`` is "seconds", "errors", "choices" or "gap"."""
     check_format(path)
     if part != "seconds" and not result.studies[0].is_measured:
         raise Unsupported(f"the figure of the {part}: it needs runs, and only the prediction was asked for")
@@ -56,6 +58,8 @@ def draw(
         width = settings["figure.figsize"][0]
         if part == "errors":
             figure = errors_figure(result, width, at, bits)
+        elif part == "choices":
+            figure = choices_figure(result, width, at, start)
         elif part == "gap":
             figure = gap_figure(result, width)
         elif has_bars:

@@ -48,6 +48,7 @@ def _probe_compressor(text: object, d: int) -> Numbers:
 def _uncacheable_parts(entry: Entry, task: Task, plan: Plan) -> list[str]:
     """Name the parts that are objects whose content cannot be hashed."""
     parts = ["problem"] if task.fingerprint is None else []
+    parts += ["rule"] if entry.control and entry.control.rule else []
     return parts + [name for name, part in compressor_and_graph(entry, plan).items() if not isinstance(part, str)]
 
 

@@ -242,6 +242,34 @@ class Comparison(Plain, Packed):
         """The exponents, and the gap between the bounds and the tuned runs.  These need more runs."""
         return views.figure(self, path, part="gap", style=style)
 
+    def plot_choices(
+        self,
+        path: str | Path | None = None,
+        *,
+        at: str | float | None = None,
+        start: int = 0,
+        **style: Unpack[views._Style],
+    ) -> Figure:
+        """The bandwidth, tau and delta over time, from one of the 16 starts.  ``at`` is as for :meth:`plot_errors`."""
+        self._require_choices()
+        return views.figure(self, path, part="choices", at=at, start=start, style=style)
+
+    def choices(self) -> DataFrame:
+        """A row for each step of each method whose tau and delta follow a rule, on each network and from each start.
+
+        ``seconds`` is when the step begins.  The link then has the ``bandwidth``, and the rule has seen the
+        ``measured_bandwidth``, both in bit/s.  ``network`` is the value of the comparison's axis.
+        """
+        self._require_choices()
+        pandas = optional("pandas", "tables")
+        return pandas.concat(map(pandas.DataFrame, _columns_of_choices(self)), ignore_index=True)
+
+    def _require_choices(self) -> None:
+        if not any(any(study._courses) for study in self.studies):
+            raise Unsupported(
+                "the course of the choices: it needs deco_sgd to reach the target, and JSON does not keep it"
+            )
+
     def to_frame(self) -> DataFrame:
         """One row for each problem, method and network of the axis.  The times are in seconds.
 
@@ -313,6 +341,16 @@ def _table_rows(result: Comparison) -> Iterator[dict[str, object]]:
                     fields[f"rival_{rival.method.partition('(')[0]}"] = getattr(rival.points[index], time)
             fields["caveats"] = " ".join(list_warnings([study]))
             yield leading | result.fixed | settings | fields | dict(cell)
+
+
+def _columns_of_choices(result: Comparison) -> Iterator[dict[str, object]]:
+    for study in result.studies:
+        for value, courses in zip(result.values, study._courses, strict=False):
+            for start, course in enumerate(courses):
+                seconds = course.seconds[:-1]
+                names = {"problem": study.problem, "method": study.method, "network": value, "start": start}
+                link = {"step": range(len(seconds)), "seconds": seconds, "bandwidth": course.bandwidth_at(seconds)}
+                yield names | link | {name: getattr(course, name) for name in ("measured_bandwidth", "tau", "delta")}
 
 
 def long_text(result: Comparison) -> str:

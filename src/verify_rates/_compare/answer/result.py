@@ -18,11 +18,14 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Generic, TypeVar
+from typing import Generic, NamedTuple, TypeVar
+
+import numpy as np
 
 from verify_rates._experiment.caveats import Caveat
 from verify_rates._experiment.record import Experiment
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory._measurements import traces
 
 CLOSE = 2  # the factor within which a prediction counts as right
 Value = TypeVar("Value")
@@ -198,6 +201,23 @@ class Trace:
     sent: list[float]
     received: list[float]
     seconds: list[float]
+
+
+class Choices(NamedTuple):
+    """What a rule has chosen in each step, from one ``start`` in a bandwidth ``trace``.
+
+    ``seconds`` has the beginning of each step, and the end of the last one.
+    """
+
+    trace: traces.Trace
+    start: float
+    seconds: np.ndarray
+    measured_bandwidth: Sequence[float]
+    tau: Sequence[int]
+    delta: Sequence[float]
+
+    def bandwidth_at(self, seconds: np.ndarray) -> np.ndarray:
+        return np.array([self.trace.bandwidth_at(self.start + time) for time in seconds], float)
 
 
 @dataclass(frozen=True)
@@ -405,6 +425,7 @@ class Study:
     arrivals: list[Arrived] = field(default_factory=list)
     doubts: list[str] | None = field(default_factory=list)
     facts: Facts | None = None
+    _courses: Sequence[Sequence[Choices]] = field(default=(), compare=False, repr=False)  # by point and start
 
     @property
     def experiment(self) -> Experiment:

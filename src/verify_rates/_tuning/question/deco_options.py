@@ -6,14 +6,15 @@ message.
 
 ``deco_sgd`` applies the rule again and again, to the link that it has measured.  ``deco_static`` applies it once, to
 the means of the whole bandwidth trace.  No step function can change its delay and its compressor, so they are not among
-the built-in methods, and their options are read here.
+the built-in methods, and their options are read here.  The option ``rule`` puts a user's function in place of DeCo's.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
+from verify_rates._arguments import userfile
 from verify_rates._pricing.values import as_number
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, found, nearest
@@ -25,6 +26,7 @@ with later():
 BASE_METHOD = _BuiltIn("dd_ef_sgd")
 ADAPTIVE, STATIC = "deco_sgd", "deco_static"
 TITLES = {ADAPTIVE: "DeCo-SGD", STATIC: "DeCo's choice for the mean"}
+OWN_RULE = "Delayed EF-SGD"  # the title beside a user's rule
 HINDSIGHT = "Best static choice in hindsight"  # their rival, whose tau and delta are tuned by runs on the trace
 
 
@@ -39,6 +41,11 @@ class Control(NamedTuple):
     name: str
     every: int = 10
     objective: str = "phi_B"
+    rule: Callable[..., object] | None = None
+
+    @property
+    def rule_name(self) -> str:
+        return getattr(self.rule, "__name__", type(self.rule).__name__).strip("<>")
 
     @property
     def adapts(self) -> bool:
@@ -47,6 +54,8 @@ class Control(NamedTuple):
     @property
     def given(self) -> list[str]:
         """The options that differ from their defaults, as the user writes them."""
+        if self.rule:
+            return [f"rule={self.rule_name}", *([f"every={self.every}"] if self.every > 1 else [])]
         return [
             f"{name}={getattr(self, name)}"
             for name, usual in self._field_defaults.items()
@@ -63,10 +72,13 @@ def read_control(name: str, options: Mapping[str, object]) -> Control:
     """Check the options that the user has given to such a method.  Its compressor is read elsewhere.
 
     >>> read_control("deco_sgd", {"every": "5"})
-    Control(name='deco_sgd', every=5, objective='phi_B')
+    Control(name='deco_sgd', every=5, objective='phi_B', rule=None)
     """
-    default = Control(name)
-    known = ["every", "objective", "compressor"] if default.adapts else ["objective", "compressor"]
+    rule = _read_rule(options["rule"]) if "rule" in options else None
+    default = Control(name, every=1) if rule else Control(name)
+    known = ["every", "objective", "compressor", "rule"] if default.adapts else ["objective", "compressor"]
+    if rule and "objective" in options:
+        raise UsageError("the objective belongs to DeCo's rule, which yours replaces; leave one of them out.")
     for option in options:
         if option in ("tau", "delta", "gamma"):
             raise UsageError(
@@ -78,4 +90,15 @@ def read_control(name: str, options: Mapping[str, object]) -> Control:
     if not (every >= 1 and every % 1 == 0):
         raise UsageError(f"every counts the steps between two choices, from 1 on, and cannot be {every:g}.")
     objective = found(options.get("objective", default.objective), planner.OBJECTIVES, "objective")
-    return Control(name, int(every), objective)
+    return Control(name, int(every), objective, rule)
+
+
+def _read_rule(given: object) -> Callable[..., object]:
+    """A text names a function in a file that the user has loaded."""
+    rule = userfile.measure(given, userfile.loaded_modules()) if isinstance(given, str) else given
+    if not callable(rule):
+        raise UsageError(
+            f"rule is a function of the step, the bandwidth and the latency, or names one in --from FILE; "
+            f"{given!r:.40} is neither."
+        )
+    return rule

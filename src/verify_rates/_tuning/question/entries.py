@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from functools import cached_property
 from typing import cast, get_type_hints
@@ -29,7 +29,7 @@ from verify_rates._pricing.settings import (
     outer_rate_setting,
 )
 from verify_rates._pricing.values import as_list, as_numbers, as_values, require_an_exchange
-from verify_rates._tuning.question.deco_options import BASE_METHOD, HINDSIGHT, TITLES, Control, read_control
+from verify_rates._tuning.question.deco_options import BASE_METHOD, HINDSIGHT, OWN_RULE, TITLES, Control, read_control
 from verify_rates._tuning.question.reserved_names import find_clashes, rename, without_clashes
 from verify_rates._tuning.question.task import Task
 from verify_rates.errors import Unsupported, UsageError, found, whole
@@ -53,7 +53,7 @@ MAX_COMBINATIONS = 64  # of the values that are listed for one method
 DELAY = "tau"  # the length of every queue, so no method can rename it
 LONG_ROUND = 420  # steps; many small counts divide it
 
-Given = float | str | Sequence[float]
+Given = float | str | Sequence[float] | Callable[..., object]
 MethodSpec = str | Method | tuple[str | Method, Mapping[str, Given]]
 
 
@@ -95,7 +95,7 @@ class Entry:
     def title(self) -> str:
         """The name as a paper has it, such as ``Local SGD (H=8)``."""
         if self.control:
-            name = TITLES[self.control.name]
+            name = OWN_RULE if self.control.rule else TITLES[self.control.name]
         elif self.is_in_hindsight:
             name = HINDSIGHT
         else:

@@ -5,7 +5,7 @@ entries and arrive tau steps late.  They differ in how tau and delta are chosen.
 
 - ``StaticDeco`` applies DeCo's rule once, to the mean bandwidth and latency of the trace.
 - ``AdaptiveDeco`` applies it again and again during a run.  Each start in the trace thus has its own ``Course``, the
-  sequence of tau and delta.  Seed number j runs on that of start number j.
+  sequence of tau and delta.  Seed number j runs on that of start number j.  A user's rule may take DeCo's place.
 - ``BestInHindsight`` tunes them by runs on the whole trace, on a finer grid than usual.
 
 The step size and the batch of all three are tuned by the usual search.  The rule depends on the network, so the first
@@ -39,6 +39,7 @@ from verify_rates._tuning.question.deco_options import Control
 from verify_rates._tuning.question.entries import DELAY
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.own_rule import ask_rule
 from verify_rates._tuning.runs.runner import ROUNDING, Record, Run, Runner
 from verify_rates._tuning.runs.search_space import Known, SearchSpace, Steps
 from verify_rates.solvers._engine import arrays
@@ -47,7 +48,7 @@ from verify_rates.solvers._engine.engine_choice import Float32
 from verify_rates.solvers._engine.preparation import make_plan
 from verify_rates.solvers._engine.tensor_operations import world_for
 from verify_rates.solvers.oracle import Compressor
-from verify_rates.theory._planning.closed_loop import Course, Rule
+from verify_rates.theory._planning.closed_loop import Course, Policy, Rule
 from verify_rates.theory._timeline.transports import UPLOADS
 
 DELTAS_PER_OCTAVE = 16  # the runs choose among these, down to the least delta of the usual tuning
@@ -105,8 +106,18 @@ class StaticDeco(Entrant):
 
     def complete(self, choice: Settings) -> dict[str, float]:
         """Return the choice with the delay and the delta that the rule picks for its batch."""
-        tau, delta = self.rule(batches_of(choice)).choice(self.mean_link.bandwidth, self.mean_link.latency)
+        tau, delta = self._policy(batches_of(choice))(0, self.mean_link.bandwidth, self.mean_link.latency)
         return {**super().complete(choice), DELTA: delta, DELAY: tau}
+
+    def _policy(self, batches: int) -> Policy:
+        rule = self.rule(batches)
+        own = ask_rule(self.control, rule.compute, self._round_delta) if self.control.rule else None
+        return rule.policy(self.control.every, own)
+
+    def _round_delta(self, delta: float) -> float:
+        """Round to whole entries, as a fixed delta is."""
+        assert self.messages is not None
+        return self.messages.nearest_deltas(self.task.problem.d, [delta])[0]
 
     @cached_property
     def rule(self) -> Callable[[int], Rule]:
@@ -183,9 +194,11 @@ class AdaptiveDeco(StaticDeco):
 
         @cache
         def courses(batches: int) -> list[Course]:
-            rule, trace = self.rule(batches), self.recording.scaled_to(self.mean_link)
+            compute, trace = self.rule(batches).compute, self.recording.scaled_to(self.mean_link)
+            # A user's delta may lie between those of DeCo's rule.
+            latencies = cache(lambda delta: 1 if delta <= self._largest_gathered([delta, 1.0]) else 2)
             return [
-                Course(rule.policy(self.control.every), trace, rule.compute, self.bits, start, rule.latencies)
+                Course(self._policy(batches), trace, compute, self.bits, start, latencies)
                 for start in self.recording.starts
             ]
 
