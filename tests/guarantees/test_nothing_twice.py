@@ -11,6 +11,8 @@ from verify_rates._guarantees.sweep import error_runs
 from verify_rates._plots.guarantees import errors
 from verify_rates._support.calls import once_for_each_object, public_call
 from verify_rates.problems.families import _sharing, glm, softmax
+from verify_rates.solvers._caching import result_cache
+from verify_rates.solvers._caching.setup_cache import SWITCH
 from verify_rates.solvers._engine import run, run_cache
 
 pytestmark = pytest.mark.slow
@@ -29,6 +31,12 @@ def record_calls(monkeypatch, owner, name):
 def problems_of(monkeypatch):
     monkeypatch.setattr(_sharing, "LARGE", 1)
     return lambda **over: [setting.experiment.problem for setting in read_settings(TASK, over)]
+
+
+@pytest.fixture
+def empty_cache(monkeypatch, tmp_path):
+    monkeypatch.setenv(SWITCH, "1")
+    monkeypatch.setattr(result_cache, "folder", lambda: tmp_path / "cache")
 
 
 def count(things):
@@ -75,28 +83,30 @@ def test_a_result_is_kept_only_while_its_object_and_the_call_last():
     assert total(A) == [6] and total(A) is not total(A)
 
 
+@pytest.mark.usefixtures("empty_cache")
 def test_runs_with_sampled_workers_are_kept(monkeypatch):
     made = record_calls(monkeypatch, run, "run_on")
-    task = TASK.replace(lr=0.0371, steps=300, seeds=2)
+    task = TASK.replace(lr=0.03, steps=300, seeds=2)
     with run_cache.keeping_runs():
         two, three, again = (vr.simulate(task.replace(sampled=size)) for size in (2, 3, 2))
     assert sum(plan.steps > 1 for _, _, plan, *_ in made) == 2
     assert again == two and not np.array_equal(two.final["x"], three.final["x"])
 
 
+@pytest.mark.usefixtures("empty_cache")
 @pytest.mark.parametrize("options", [{}, {"sampled": 2}])
 def test_a_figure_reads_the_runs_that_were_measured(options, monkeypatch, tmp_path):
     monkeypatch.setattr(run_cache, "LEAST_RECORDED_SECONDS", 0)
-    task = TASK.replace(seed=1731, **options)
-    checks = vr.guarantee(task, over={"method": ["sgd", "local_sgd(H=2)"]}, prove=False, jobs=1)
-    tuned = [one.tuned.experiment for one in checks.values()]
+    task = TASK.replace(lr=0.5, seeds=4, **options)
+    checks = vr.guarantee(task, over={"method": ["sgd", "local_sgd(H=2)"]}, prove=False, tune=True, jobs=1)
+    tuned = [one.tuned for one in checks.values()]
     drawn, made = [], record_calls(monkeypatch, run, "run_on")
     monkeypatch.setattr(error_runs, "with_early_records", lambda history, *_: history)
     monkeypatch.setattr(errors, "make_runs", lambda *given: drawn.append(error_runs.make_runs(*given)) or drawn[-1])
     checks.plot_errors(tmp_path / "errors.png", x="steps")
-    assert len(drawn) == 2 and all(plan.steps == 1 for _, _, plan, *_ in made)
+    assert len(drawn) == 2 and all(seeds[0][0] != tuned[0].seed for _, _, _, seeds, *_ in made)
     for history, experiment in zip(drawn, tuned, strict=True):
-        repeated = vr.simulate(experiment.replace(seeds=len(history.bits)))
+        repeated = vr.simulate(experiment)
         assert not history.final and repeated.final["x"].any()
         for name in ("steps", "bits", "rounds", "values"):
             np.testing.assert_equal(getattr(history, name), getattr(repeated, name))

@@ -46,7 +46,7 @@ def hold_against_plain(classes, kind, products, seed=0):
             np.testing.assert_allclose(tiled._tiled(x, rows, sizes), expected, rtol=0, atol=error)
 
 
-@pytest.mark.exhaustive(in_ci=["10-pixels-float32", "1-floats-float32", "5-floats-float64", "33-floats-float64"])
+@pytest.mark.exhaustive(in_ci=["10-pixels-float32", "1-floats-float32"])
 @pytest.mark.parametrize("products", ERRORS)
 @pytest.mark.parametrize("kind", ["pixels", "floats"])
 @pytest.mark.parametrize("classes", [1, 2, 3, 4, 5, 10, 32, 33])
@@ -80,7 +80,7 @@ def small_is_large(monkeypatch):
     monkeypatch.setattr(glm, "_TILED_ENTRIES", 1)
 
 
-@pytest.mark.exhaustive(in_ci=["numpy-softmax-6", "numba-softmax-6", "numpy-logistic-None"])
+@pytest.mark.exhaustive(in_ci=["numpy-softmax-6"])
 @pytest.mark.parametrize("batch", [6, None])
 @pytest.mark.parametrize("family", ["softmax", "logistic"])
 @pytest.mark.parametrize("engine", ["numpy", "numba"])
