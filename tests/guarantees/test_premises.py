@@ -124,14 +124,10 @@ def test_a_claim_is_neither_passed_nor_blamed_at_a_wrong_constant(monkeypatch):
     require_refuted(vr.guarantee(experiment, claim=claim), "mu = 0.45")
 
 
-def test_compare_and_plan_prove_nothing_from_a_wrong_constant(monkeypatch):
-    from verify_rates._compare.theory.rates import find_wrong_constant
-    from verify_rates._tuning.question.task import Task
+def test_plan_proves_nothing_from_a_wrong_constant(monkeypatch):
     from verify_rates.theory._planning.planner import problem_constants
 
-    assert find_wrong_constant(Task(vr.get_problem("quadratic(seed=13)"), convex=True, target=0.1)) == ""
     declare_small_L(monkeypatch)
-    assert "L = 0.666667" in find_wrong_constant(Task(vr.get_problem("quadratic(seed=14)"), convex=True, target=0.1))
     with pytest.raises(vr.UsageError, match=r"L = 0\.666667"):
         problem_constants("quadratic(seed=14)")
 

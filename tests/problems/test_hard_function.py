@@ -4,7 +4,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.theory.hard_tasks import make_hard_twin
+from verify_rates._compare.theory.hard_tasks import constants_within_bounds, make_hard_twin
 from verify_rates._tuning.question.problems import read_tasks
 
 OPTIONS = [
@@ -50,7 +50,7 @@ def test_a_bad_option_is_refused(options):
 @pytest.mark.parametrize("spec", ["logistic(lam=0.02, batch=16)", "nonconvex_logistic(lam=0.02, batch=16)"])
 def test_the_twin_of_the_data_lies_in_their_class(spec):
     (task,) = read_tasks(spec, None, None, None, [])
-    twin = make_hard_twin(task).values
+    twin = make_hard_twin(task, constants_within_bounds(task, 1)).values
     for letter in task.values.keys() - {"G0"}:
         assert twin[letter] <= task.values[letter] * (1 + 1e-9)
     assert twin.get("mu") == task.values.get("mu")

@@ -98,4 +98,4 @@ def _band_at(entrant: StaticDeco, batches: int, extremes: Extremes) -> Band:
         plan=replace(plan, axes=(axis,), batches=(batches,), any_delays=extremes.delay_varies),
         cache=Kept() if extremes.delay_varies else plain.cache,  # its keys do not tell the two theorems apart
     )
-    return Band(fixed, {axis.links[0]: fixed.mildest}, title=entrant.entry.title)
+    return Band(fixed, {axis.links[0]: fixed.mildest}, title=entrant.entry.title, any_delta=True)

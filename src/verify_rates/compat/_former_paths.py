@@ -46,7 +46,7 @@ FILES = {
         "controlled=deco_controller scheduled=schedule_tuner asynchronous=asynchronous_costs own_task=task_adaptation "
         "growth=divergence tuning=step_size_search"
     ),
-    "_compare.theory": "bounded=bounded_method fitted=fitted_constants hard=hard_tasks predicted=prediction",
+    "_compare.theory": "bounded=bounded_method hard=hard_tasks predicted=prediction",
     "_guaranteed": "claimed=claim_bounds measured=measured_constants",
     "_pages": "proved=proved_bounds sampled=worker_sampling compare=page_diff write=page_writer words=claim_markdown",
     "_pages.experiment": "stored=stored_results opening=opening_race",
@@ -85,7 +85,7 @@ FILES = {
         "own=paper_notation printed=printed_theorem evaluate=evaluation of_claims=claim_parser "
         "counts=iteration_counts workers=worker_constants told=result_base"
     ),
-    "theory._lyapunov": "worth=trivial_bounds refitted=fitted_constants gate=checker_gate",
+    "theory._lyapunov": "worth=trivial_bounds gate=checker_gate",
     "theory._lyapunov.find_theorem": "vanishing=vanishing_terms clock=time_budget",
     "theory._lyapunov.lemmas": "writing=certificate_fields",
     "theory._lyapunov.noiseless": "named=named_features",

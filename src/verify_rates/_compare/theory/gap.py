@@ -83,7 +83,8 @@ class _Explanation:
         # The same bound must cover the twin.  So at the start, its squared distance D or its gap F0 may not exceed the
         # problem's, and neither may any other first error among the symbols of the formula.
         symbols_of_bound = formula.letters if formula else ()
-        twin = make_hard_twin(task, point.batches, within={"D" if task.convex else "F0", *symbols_of_bound})
+        constants = self._bounded.hard_constants(point.settings | {BATCHES: point.batches})
+        twin = make_hard_twin(task, constants, within={"D" if task.convex else "F0", *symbols_of_bound})
         return twin if first_error(twin) >= MIN_FIRST_ERROR * first_error(task) else None
 
     def seconds_on_hard(self, point: Point) -> float:

@@ -9,7 +9,7 @@ bound applies.  ``make_hard_task`` builds one with L = 1, on which a bound can b
 from __future__ import annotations
 
 import math
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import replace
 
 import numpy as np
@@ -33,13 +33,12 @@ def constants_within_bounds(task: Task, batches: int) -> dict[str, float]:
     return values | {"sigma2": noise["sigma2"]} if noise else values
 
 
-def make_hard_twin(task: Task, batches: int = 1, within: Collection[str] = ("D", "F0")) -> Task:
-    """Return the hard function with the task's L, mu, noise and heterogeneity.
+def make_hard_twin(task: Task, values: Mapping[str, float], within: Collection[str] = ("D", "F0")) -> Task:
+    """Return the hard function with these ``values`` of the task's L, mu, noise and heterogeneity.
 
     It starts as far away as the task's first errors ``within`` allow: the squared distance D, the gap F0, or the
     squared gradient G0.
     """
-    values = constants_within_bounds(task, batches)
     # The heterogeneity mean_i ||grad f_i - grad f||^2 is zeta2_star at the minimiser, and at most zeta2_sup anywhere.
     zeta2_sup = values.get("zeta2_sup")
     zeta2_star = values.get("zeta2_star", AT_MINIMISER * (zeta2_sup or 0.0))

@@ -34,6 +34,7 @@ class Promise(NamedTuple):
     steps: float
     is_unchecked: bool = False  # it is a rate that no certificate can state
     floor: float = math.nan  # the error at which a rate levels off, if that lies above the accuracy
+    knows_sparsifier: bool = False  # it assumes rand-k or top-k, and not only their delta
 
 
 def run_at_promised_step(runner: Runner, task: Task, settings: Settings, eps: float, promise: Promise) -> float:
