@@ -10,6 +10,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates._experiment.runs import first_step, setup_of
+from verify_rates._guarantees.estimates import RepeatedRun
 from verify_rates._guarantees.explanation.met_constants import STOPS, measure_constants
 from verify_rates._guarantees.proofs import cache
 from verify_rates.cli import main
@@ -17,6 +18,7 @@ from verify_rates.theory._lyapunov import to_target
 
 pytestmark = pytest.mark.slow
 SMALL = "logistic(data=breast_cancer, samples=120, lam=0.01)"
+THREE_DIGITS = 5e-3
 QUICK = {"workers": 2, "engine": "numpy", "target": 0.01}
 
 
@@ -83,7 +85,7 @@ def test_a_quadratic_that_attains_its_bound_has_nothing_to_explain():
 def test_a_start_along_a_steeper_direction_is_blamed_on_the_curvature():
     explanation = checked("gd(lr=0.5)", **parabolas([0.0, 1.0, 0.0], curvatures=(0.01, 0.2, 1.0))).explain()
     (cause,) = explanation.causes
-    assert cause.name == "growth" and explanation.ratio > 15 and explanation.unexplained == pytest.approx(1, abs=0.2)
+    assert cause.name == "convexity" and explanation.ratio > 15 and explanation.unexplained == pytest.approx(1, abs=0.2)
     assert cause.learning_rate == 0.5  # it was given
 
 
@@ -91,9 +93,11 @@ def test_the_variances_and_the_loss_are_those_of_the_measured_assumptions():
     experiment = vr.Experiment("ef_sgd(lr=0.5)", SMALL.replace(")", ", batch=4)"), compressor="topk:3", **QUICK)
     columns = vr.simulate(experiment.replace(steps=48)).assumptions(points=STOPS).columns
     trial = first_step(experiment)
-    met = measure_constants(trial, setup_of(trial), 48, is_convex=True, is_pooled=False)
-    assert (met.sigma2, met.zeta2) == pytest.approx((np.mean(columns["sigma2"]), np.mean(columns["zeta2"])))
-    assert 1 - met.lost == pytest.approx(np.exp(np.mean(np.log(columns["delta"]))))
+    met = measure_constants(RepeatedRun(trial, setup_of(trial), 48), "distance", is_convex=True, is_pooled=False)
+    assert (met.sigma2, met.zeta2) == pytest.approx(
+        (np.mean(columns["sigma2"]), np.mean(columns["zeta2"])), rel=THREE_DIGITS
+    )
+    assert met.delta == pytest.approx(np.exp(np.mean(np.log(columns["delta"]))), rel=THREE_DIGITS)
     assert max(columns["L"]) > met.L
 
 
@@ -111,6 +115,7 @@ def test_sampled_workers_are_explained_up_to_an_accuracy():
     [
         ("gd(lr=5)", {"problem": "quadratic", "steps": 10}, "given learning rate"),
         ("gd", {"problem": "logistic(data=breast_cancer, samples=121, lam=0.01, weights=1|3)"}, "weights"),
+        ("cgd", {"problem": "quadratic(n=2, zeta2_star=0)", "compressor": "qsgd:2", "seeds": 3}, "only rand-k"),
         ("delayed_sgd(tau=1)", {"problem": "quadratic", "delays": "any", "seeds": 3}, "all delays"),
         ("proximal_gradient", {"problem": "f: quadratic + h: l1(lam=0.01)", "measure": "distance"}, "sum"),
     ],
@@ -129,7 +134,7 @@ def test_a_sweep_explains_each_run_once_and_names_the_others(tmp_path):
         explanations
     )
     assert pickle.loads(pickle.dumps(explanations)).to_json() == explanations.to_json()
-    assert len(explanations.plot(tmp_path / "causes.png").axes) == 2
+    assert len(explanations.plot(tmp_path / "causes.png").axes[0].containers) == 2
 
 
 def test_the_figure_has_a_bar_for_each_cause(explained):

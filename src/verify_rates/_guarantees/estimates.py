@@ -71,7 +71,7 @@ class RepeatedRun:
 
     def __init__(self, history: History, setup: Setup, steps: int) -> None:
         self._run = _first_run(history, setup, steps)
-        self._steps = steps
+        self._steps, self.problem = steps, setup.problem
 
     def stretches(self, count: int) -> Iterator[tuple[int, int]]:
         """Yield the first and the last step of so many even stretches, unless the run diverges on the way."""

@@ -7,16 +7,14 @@ the factors depend on their order.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Mapping
-from dataclasses import replace
+from collections.abc import Iterator, Mapping
 from typing import NamedTuple, cast
 
 from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.explanation.met_constants import MetConstants
-from verify_rates._guarantees.explanation.question import DIGITS, Question, Search
-from verify_rates._guarantees.explanation.result import Cause, format_figure
+from verify_rates._guarantees.explanation.question import Question, Search
+from verify_rates._guarantees.explanation.result import Cause, roughly
 from verify_rates._support.progress import doing
-from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.compressors.common import RandK
 from verify_rates.theory._lyapunov.proof.rate_program import Take
@@ -28,119 +26,79 @@ SEARCH, COMPRESSOR, LOSSLESS = "search", "compressor", "price of compression"
 
 
 class Change(NamedTuple):
-    """One constant that is replaced.  The search begins at ``gain`` times the latest learning rate."""
+    """New parts of the question.  Its search begins at about ``gain`` times the latest learning rate."""
 
     name: str
     text: str
-    apply: Callable[[Question], Question]
+    parts: Mapping[str, object]
     gain: float = 1.0
 
 
-def _replacing(**constants: object) -> Callable[[Question], Question]:
-    return lambda question: question.with_constants(**constants)
-
-
-def _rounded(value: float) -> float:
-    return round_to_digits(value, DIGITS)
-
-
-def _percent(share: float) -> str:
-    return f"{format_figure(100 * share)} %"
-
-
-def change_target(proved: Question, met: MetConstants, share: float) -> Iterator[Change]:
+def change_target(proved: Question, error: float, share: float) -> Change:
     """Runs to an accuracy stop at another training error than the bound's target."""
-    error = met.errors.get(proved.measure, math.nan)
-    if error > 0:
-        reached = _percent(share * error / proved.target)
-        text = f"the runs stop at {reached} of the initial {name_error(proved.measure)}, not {_percent(share)}"
-        yield Change("target", text, lambda question: replace(question, target=_rounded(error)))
+    reached = f"{roughly(100 * share * error / proved.target)} % of the initial {name_error(proved.measure)}"
+    return Change("target", f"the runs stop at {reached}, not {roughly(100 * share)} %", {"target": error})
 
 
 def list_changes(proved: Question, met: MetConstants, setup: Setup) -> Iterator[Change]:
     """Yield them in their order.  The heterogeneity at x* is exact already, and so is the loss of rand-k."""
     declared = cast(Mapping[str, float], proved.arguments)
     compressor = cast(Mapping[str, float], proved.arguments.get("compressor", {}))
-    delta = compressor.get("delta", 1 / (1 + compressor.get("omega", 0)))
-    if delta < 1 and met.lost >= 0 and type(setup.compressor) is not RandK:
-        yield _change_compressor(compressor, met.lost)
-    if declared.get("sigma2"):
-        text = f"the noise's variance is {format_figure(met.sigma2)}, not {format_figure(declared['sigma2'])}"
-        if declared.keys() & {"expected_smoothness", "noise_growth"}:
-            text = f"the noise's variance is {format_figure(met.sigma2)}; in the bound it grows"
+    if (delta := compressor.get("delta", 1)) < 1 and met.delta > 0 and type(setup.compressor) is not RandK:
+        text = f"messages keep {roughly(100 * met.delta)} % of the squared norm, not {roughly(100 * delta)} %"
+        yield Change(COMPRESSOR, text, {"compressor": {"delta": met.delta}}, gain=met.delta / delta)
+    if sigma2 := declared.get("sigma2"):
+        growth = dict.fromkeys(declared.keys() & {"expected_smoothness", "noise_growth"})
+        promise = "; in the bound it grows" if growth else f", not {roughly(sigma2)}"
         yield Change(
-            "noise", text, _replacing(sigma2=_rounded(met.sigma2), expected_smoothness=None, noise_growth=None)
+            "noise", f"the noise's variance is {roughly(met.sigma2)}{promise}", {"sigma2": met.sigma2} | growth
         )
     if zeta2 := declared.get("zeta2_sup"):
-        text = f"the workers' gradients vary by {format_figure(met.zeta2)}, not {format_figure(zeta2)}"
-        yield Change("heterogeneity", text, _replacing(zeta2_sup=_rounded(met.zeta2)))
+        text = f"the workers' gradients vary by {roughly(met.zeta2)}, not {roughly(zeta2)}"
+        yield Change("heterogeneity", text, {"zeta2_sup": met.zeta2})
     yield from _change_curvatures(declared, met)
     if declared["functions"] != "smooth" and 0 < met.travelled < (D := declared["initial_value"]):
-        text = f"the run travels a squared distance of {format_figure(met.travelled)}, not {format_figure(D)}"
-        yield Change("distance", text, _replacing(initial_value=_rounded(met.travelled)))
-    if delta < 1:
-        # The proof for rand-k has moved the share k/d into the step.
-        lossless = {"delta": 1.0} if "delta" in compressor or proved.method is not setup.method else {"omega": 0.0}
-        yield Change(
-            LOSSLESS,
-            "the proof's price for what the messages still lose",
-            lambda question: replace(question, method=setup.method).with_constants(compressor=lossless),
-            gain=4,
-        )
-
-
-def _change_compressor(declared: Mapping[str, float], lost: float) -> Change:
-    if "omega" in declared:
-        text = f"the compressor's variance is {format_figure(lost)}, not omega = {format_figure(declared['omega'])}"
-        gain = (1 + declared["omega"]) / (1 + lost)
-        return Change(COMPRESSOR, text, _replacing(compressor={"omega": _rounded(lost)}), gain)
-    text = f"messages keep {_percent(1 - lost)} of the squared norm, not {_percent(declared['delta'])}"
-    return Change(
-        COMPRESSOR, text, _replacing(compressor={"delta": _rounded(1 - lost)}), (1 - lost) / declared["delta"]
-    )
+        text = f"the run travels a squared distance of {roughly(met.travelled)}, not {roughly(D)}"
+        yield Change("distance", text, {"initial_value": met.travelled})
+    if delta < 1 or compressor.get("omega"):
+        method = setup.method if "omega" in compressor else proved.method  # its proof has put k/d into the step
+        lossless = {"compressor": {"delta": 1.0}, "method": method}
+        yield Change(LOSSLESS, "the proof's price for what the messages still lose", lossless, gain=4)
 
 
 def _change_curvatures(declared: Mapping[str, float], met: MetConstants) -> Iterator[Change]:
     L = declared["L"]
-    if declared["mu"] < MAX_MU_SHARE * met.L and met.L < L:
-        text = f"the curvature along the steps is {format_figure(met.L)}, not L = {format_figure(L)}"
-        yield Change("smoothness", text, _replacing(L=_rounded(met.L)), gain=L / met.L)
+    if declared["mu"] / MAX_MU_SHARE < met.L < L:
+        text = f"the curvature along the steps is {roughly(met.L)}, not L = {roughly(L)}"
+        yield Change("smoothness", text, {"L": met.L}, gain=L / met.L)
         L = met.L
-    mu = _rounded(min(met.mu, MAX_MU_SHARE * L))
-    if not mu > declared["mu"]:
+    if not (mu := min(met.mu, MAX_MU_SHARE * L)) > declared["mu"]:
         return
-    text = "the error falls geometrically, and the bound like 1/k"
-    if declared["functions"] == "smooth":  # the inequality of Polyak and Lojasiewicz takes the place of convexity
-        yield Change("growth", text, lambda question: replace(question, take=Take.LAST).with_constants(pl=mu))
-    elif declared["mu"]:
-        text = f"the curvature towards x* is {format_figure(mu)}, not mu = {format_figure(declared['mu'])}"
-        yield Change("growth", text, _replacing(mu=mu))
-    else:
-        yield Change("growth", text, lambda question: replace(question, take=Take.MEAN).with_constants(mu=mu))
+    if declared["mu"]:
+        text = f"the curvature towards x* is {roughly(mu)}, not mu = {roughly(declared['mu'])}"
+        yield Change("convexity", text, {"mu": mu})
+        return
+    # The inequality of Polyak and Lojasiewicz stands in for strong convexity.
+    parts = {"pl": mu, "take": Take.LAST} if declared["functions"] == "smooth" else {"mu": mu, "take": Take.MEAN}
+    yield Change("linear rate", "the error falls geometrically, and the bound like 1/k", parts)
 
 
 def estimate_causes(
     question: Question, changes: list[Change], proved_rounds: float, tuned_rounds: float
 ) -> tuple[list[Cause], list[str]]:
     """Return the causes that are worth a row, and the names of the changes for which the prover has found nothing."""
-    causes: list[Cause] = []
-    failed, shown_rounds = [], proved_rounds
-    for change in [Change(SEARCH, "a learning rate between the round values", lambda same: same), *changes]:
+    causes, failed, shown_rounds = [], [], proved_rounds
+    for change in [Change(SEARCH, "this estimate's own search at the bound's constants", {}), *changes]:
         doing(f"estimating the factor of the {change.name}")
-        start = change.apply(question).scaled("gamma", 2 ** math.floor(math.log2(change.gain)))
+        start = question.with_parts(change.parts).scaled("gamma", 2 ** math.floor(math.log2(change.gain)))
         found = Search(start, raises_eta=change.name in (COMPRESSOR, LOSSLESS))
         if math.isinf(found.rounds):
-            failed += [change.name] if change.name != SEARCH else []
-            continue
-        if change.name == LOSSLESS and found.rounds < tuned_rounds:  # compression then costs the runs something too
-            continue
-        question, rounds = found.best, math.ceil(found.rounds)
-        factor = shown_rounds / rounds
-        is_other_proof = change.name == SEARCH and (factor < 1 or "gamma" not in question.open_names)
-        text = "the quicker proof that this estimate uses" if is_other_proof else change.text
-        if not 1 / VISIBLE < factor < VISIBLE:
-            causes.append(Cause(change.name, text, factor, rounds, question.hyper["gamma"]))
-            shown_rounds = rounds
+            failed.append(change.name)
+        elif change.name != LOSSLESS or found.rounds >= tuned_rounds:  # else compression costs the runs something too
+            question, rounds = found.best, math.ceil(found.rounds)
+            if not 1 / VISIBLE < shown_rounds / rounds < VISIBLE:
+                causes.append(Cause(change.name, change.text, shown_rounds / rounds, rounds, question.hyper["gamma"]))
+                shown_rounds = rounds
     while causes and 1 / WORTH_A_ROW < causes[-1].factor < WORTH_A_ROW:
         causes.pop()
     return causes, failed

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from verify_rates._guarantees.explanation.met_constants import DIGITS
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
@@ -17,7 +18,6 @@ from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._lyapunov.to_target import ToTarget
 from verify_rates.theory._sdp.work_limit import at_most
 
-DIGITS = 3  # of a constant or a learning rate
 HALVINGS = 10  # of a learning rate without a bound
 WORK = 12  # in counted seconds, for one question
 
@@ -34,11 +34,12 @@ class Question:
     target: float
     open_names: frozenset[str]
 
-    def with_constants(self, **constants: object) -> Question:
-        """Return it with these arguments.  None drops one."""
-        dropped = [name for name, value in constants.items() if value is None]
-        merged = {**self.arguments, **constants}
-        return replace(self, arguments={name: value for name, value in merged.items() if name not in dropped})
+    def with_parts(self, parts: Mapping[str, object]) -> Question:
+        """Return it with these fields, and with the other parts as arguments.  None drops an argument."""
+        fields: dict = {name: value for name, value in parts.items() if name in vars(self)}
+        left_out = {*fields, *(name for name, value in parts.items() if value is None)}
+        arguments = {name: value for name, value in {**self.arguments, **parts}.items() if name not in left_out}
+        return replace(self, arguments=arguments, **fields)
 
     def scaled(self, name: str, factor: float) -> Question:
         """Return it with a multiple of this hyper-parameter, unless the user has given that."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Unpack
@@ -22,10 +21,10 @@ CAVEAT = (
 )
 
 
-def format_figure(value: float) -> str:
+def roughly(value: float) -> str:
     """Write the two digits that an estimate has.
 
-    >>> format_figure(40243), format_figure(0.01872), format_figure(1.44e7)
+    >>> roughly(40243), roughly(0.01872), roughly(1.44e7)
     ('40,000', '0.019', '1.4e7')
     """
     return f"{round_to_digits(value, 2):,g}".replace("e+0", "e").replace("e+", "e").replace("e-0", "e-")
@@ -100,28 +99,18 @@ class Explanation(_Shown):
             ("tuned runs", None, self.tuned_rounds, self.tuned_rate),
         ]
         cells = [["", "factor", "rounds" if self.steps_per_round > 1 else "steps", "lr"]]
-        cells += [[text, *("" if one is None else format_figure(one) for one in numbers)] for text, *numbers in rows]
+        cells += [[text, *("" if one is None else roughly(one) for one in numbers)] for text, *numbers in rows]
         width = max(len(text) for text, *_ in cells)
         table = [f"  {text:{width}}{factor:>8}{rounds:>9}{rate:>9}".rstrip() for text, factor, rounds, rate in cells]
-        headline = f"The proved time is {format_figure(self.ratio)} times the tuned one. An estimate of the causes:"
+        headline = f"The proved time is {roughly(self.ratio)} times the tuned one. An estimate of the causes:"
         return [[headline, *table, *map(wrapped, self.notes)]]
 
 
-@dataclass(frozen=True, repr=False, eq=False)
-class Explanations(Mapping[str, Explanation], _Shown):
+class Explanations(_Shown, dict[str, Explanation]):
     """Those of a sweep, by the names of its runs.  ``refusals`` says why the other runs have none."""
 
-    _explanations: dict[str, Explanation]
-    refusals: dict[str, str]
-
-    def __getitem__(self, name: str) -> Explanation:
-        return self._explanations[name]
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._explanations)
-
-    def __len__(self) -> int:
-        return len(self._explanations)
+    def __init__(self) -> None:
+        self.refusals: dict[str, str] = {}
 
     def to_dict(self) -> dict[str, object]:
         """Plain data."""
@@ -129,4 +118,4 @@ class Explanations(Mapping[str, Explanation], _Shown):
 
     def _paragraphs(self) -> list[list[str]]:
         tables = [[*([f"For {name}:"] if name else []), *one._paragraphs()[0]] for name, one in self.items()]
-        return [*tables, [wrapped(f"For {name}, there is no estimate: {why}.") for name, why in self.refusals.items()]]
+        return [*tables, [wrapped(f"For {name}, there is {why}.") for name, why in self.refusals.items()]]

@@ -186,7 +186,7 @@ class Output:
         try:
             explanation = answers.explain()
         except Unsupported as why:
-            say(f"not supported: {why}")
+            say(f"warning: {why}.")
             return {"explanation": {"settings": {}, "refusals": {"": str(why)}}}
         if not self.as_json:
             click.echo(f"\n{explanation}")
