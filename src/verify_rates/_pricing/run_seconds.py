@@ -35,7 +35,7 @@ from verify_rates.solvers.compressors._by_tensor import ByTensor
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.compressors.common import Identity
 from verify_rates.solvers.method import at
-from verify_rates.solvers.oracle import Oracle
+from verify_rates.solvers.oracle import Compressor, Oracle
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import ARGUMENTS, INSTANT, Network
 from verify_rates.theory._timeline import question
@@ -417,14 +417,17 @@ def _arguments(setup: Setup, network: Mapping[str, Any]) -> dict[str, Any]:
     }
     if compressor is None or given.keys() & {"compressor", "bytes_share"}:
         return given
-    if isinstance(compressor, TwoWay) or compressor.bits(d) is None:  # the time line says what it needs for these
-        return given | {"compressor": compressor}
 
-    if isinstance(compressor, ByTensor):
-        return given | {"compressor": compressor}
-    messages = Messages.of(compressor, d)
-    (share,) = messages.nearest_deltas(d, wanted=[]) if messages.is_sparse else (1.0,)
-    return given | {"compressor": messages.for_time_line(entries_of(given["size"]), share) or "identity"}
+    def on_timed_model(one: Compressor) -> Compressor | str:
+        if one.bits(d) is None or isinstance(one, ByTensor):  # the time line says what it needs for these
+            return one
+        messages = Messages.of(one, d)
+        (share,) = messages.nearest_deltas(d, wanted=[]) if messages.is_sparse else (1.0,)
+        return messages.for_time_line(entries_of(given["size"]), share) or "identity"
+
+    if isinstance(compressor, TwoWay):
+        return given | {"compressor": TwoWay(on_timed_model(compressor.uplink), on_timed_model(compressor.downlink))}
+    return given | {"compressor": on_timed_model(compressor)}
 
 
 def link_in_words(networks: Sequence[object]) -> str:

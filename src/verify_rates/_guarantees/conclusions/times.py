@@ -10,19 +10,16 @@ from typing import cast
 import numpy as np
 
 from verify_rates._arguments.spellings import read_target
-from verify_rates._experiment.runs import setup_of
-from verify_rates._guarantees.premises.certificate import Premises
-from verify_rates._guarantees.premises.scripts import Rounds
+from verify_rates._experiment.runs import clock_of_runs, setup_of
+from verify_rates._guarantees.premises import costs
+from verify_rates._guarantees.premises.stopwatch import is_steady
 from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.timing import Timing, Value
 from verify_rates._pricing.run_seconds import RunClock
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._lyapunov.rate_result import Rate
-from verify_rates.theory._notation import units
 
 RTOL = 1e-3  # a factor next to 1 has few digits of its distance to 1
-PLAIN_NETWORK = {"latency", "bandwidth", "compute", "size"}
-GRADIENTS = {"grad", "full_grad"}
 
 
 class _TimingWithoutRuns(Timing):
@@ -33,11 +30,15 @@ class _TimingWithoutRuns(Timing):
 
 
 def find_faults(answer: Guarantee) -> Iterator[str]:
+    clock = None
+    with suppress(Unsupported, UsageError):
+        clock = clock_of_runs(answer.history)
+    yield costs.find_fault(answer.history, clock)
     for one in filter(None, [answer, answer.averaged]):
         if one.rate:
             yield from _of_curve(one, one.rate)
             with suppress(Unsupported, UsageError):  # a reader of the times will get that message
-                yield from _of_times(one, one.rate, with_seconds=one is answer._leading)
+                yield from _of_times(one, one.rate, clock)
 
 
 def _bound_after(proved: Rate, steps: float) -> float:
@@ -63,11 +64,9 @@ def _of_curve(answer: Guarantee, proved: Rate) -> Iterator[str]:
             yield f"the bound at step {answer.steps[k]} is {bound:.4g}, but its curve shows {answer.bound[k]:.4g}"
 
 
-def _of_times(answer: Guarantee, proved: Rate, *, with_seconds: bool) -> Iterator[str]:
-    """A time line takes as long as all other tests together, so only one bound gets its seconds."""
+def _of_times(answer: Guarantee, proved: Rate, clock: RunClock | None) -> Iterator[str]:
     timing, experiment = _TimingWithoutRuns(answer), answer.experiment
-    if not (with_seconds and timing.clock and _is_plain(timing.clock)):
-        timing.clock = None
+    timing.clock = clock if is_steady(experiment.network or {}) else None  # it knows its pace by now
     steps, seconds = timing.times["proved_steps"], timing.times["proved_seconds"]
     if steps is None or not 0 < steps < math.inf:
         return
@@ -76,26 +75,6 @@ def _of_times(answer: Guarantee, proved: Rate, *, with_seconds: bool) -> Iterato
     if (bound := _bound_after(proved, steps)) > (1 + RTOL) * target:
         yield f"after {steps:,} steps the bound is {bound:.4g}, which is above the target {target:.4g}"
     if timing.clock and seconds is not None:
-        for least, cause in _least_seconds(timing.clock, proved, steps):
-            if seconds < (1 - RTOL) * least:
-                yield f"{steps:,} steps are priced at {seconds:.4g} s, but {cause} {least:.4g} s"
-
-
-def _is_plain(clock: RunClock) -> bool:
-    """Return whether all workers have one speed and one link, and all rounds are alike."""
-    network = clock.to_dict()
-    has_single_values = all(isinstance(value, str | int | float) for value in network.values())
-    return network.keys() <= PLAIN_NETWORK and has_single_values and not (clock.is_asynchronous or clock._warm_up)
-
-
-def _least_seconds(clock: RunClock, proved: Rate, steps: float) -> Iterator[tuple[float, str]]:
-    """Yield lower bounds that hold however much the computing and the messages overlap."""
-    yield steps * clock._pace, "at the pace of one step they take"
-    network, fields, setup = clock.to_dict(), Premises.of(proved).fields, clock._setup
-    rounds = Rounds(fields) if "steps" in fields else None
-    ways = [way for t in (0, rounds.period - 1) for way in rounds.ways_of(rounds.first_steps + t)] if rounds else []
-    if ways and all(way.words & GRADIENTS for way in ways):
-        yield steps * units.seconds(network["compute"], "compute"), "their gradients take"
-    if setup.topology is None and setup.problem.n > 1:  # on a graph, a worker has several links
-        bandwidth = units.bits_per_second(network["bandwidth"], "bandwidth")
-        yield steps * clock.bits_per_step / bandwidth, "a worker's messages take"
+        expected = timing.clock.seconds_after(steps)  # ``premises`` tests the clock
+        if not math.isclose(seconds, expected, rel_tol=RTOL):
+            yield f"{steps:,} steps are priced at {seconds:.4g} seconds, but they take {expected:.4g} seconds"

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace
 
 import numpy as np
 
+from verify_rates._experiment.costs import Cost
 from verify_rates._guarantees.assumptions import Refuted
-from verify_rates._guarantees.premises import compressors, graphs, replay
+from verify_rates._guarantees.premises import compressors, costs, graphs, replay
 from verify_rates._guarantees.premises.certificate import Premises
 from verify_rates._support.progress import doing
 from verify_rates.problems._assumed.faults import find_fault, find_fault_of_letters
@@ -62,6 +63,11 @@ def _of_further_term(stated: Premises, setup: Setup) -> Iterator[str]:
     for term in vars(setup.problem)["terms"][name]:
         if (L is not None and L < term.L * (1 - compressors.RTOL)) or (mu or 0) > term.mu * (1 + compressors.RTOL):
             yield f"the bound assumes other constants of the term {name} than its L = {term.L:g} and mu = {term.mu:g}"
+
+
+def require_true_costs(setup: Setup, network: costs.Network, cost_after: Callable[[float], Cost]) -> None:
+    """Test what an answer charges for so many steps against the exchanges that the step makes."""
+    require_no_fault(one.fault for one in costs.compare(setup, network, cost_after))
 
 
 def require_true_letters(letters: Mapping[str, float | None], setup: Setup, *, per_worker: bool) -> None:

@@ -1,0 +1,153 @@
+"""Hold the rounds, bits and seconds that an answer charges against those that the user's step makes in a short run."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple, cast
+
+import numpy as np
+
+from verify_rates._experiment.costs import Cost, Meter
+from verify_rates._experiment.runs import clock_of_runs, setup_of
+from verify_rates._guarantees.premises.exchanges import AVERAGES, VECTOR, Exchanges, Task, record
+from verify_rates._guarantees.premises.stopwatch import Stopwatch, is_steady
+from verify_rates._pricing.axes import BANDWIDTH, LATENCY
+from verify_rates._pricing.run_seconds import RunClock, with_renewed_defaults
+from verify_rates._pricing.workload import DEFAULT_COMPUTE
+from verify_rates._support.lists import join_with_and
+from verify_rates.errors import Unsupported, UsageError
+from verify_rates.solvers._engine.history import History, Setup
+from verify_rates.solvers._step_inspection import every_word
+from verify_rates.solvers._tracing.time_dependence import clock_of
+from verify_rates.solvers.method import at
+
+RTOL = 0.01
+FEWEST_STEPS, FEWEST_WITH_COINS, MOST_STEPS = 32, 128, 20_000  # of the short run
+LONG_RUN = 10**4  # periods
+SOME_RATE = 0.37
+Network = Mapping[str, object] | None
+
+
+class Comparison(NamedTuple):
+    """What a late step is charged on average, and between which ends the short run puts it."""
+
+    unit: str
+    charged: float
+    low: float = 0
+    high: float = math.inf
+
+    @property
+    def fault(self) -> str:
+        if not (self.charged < (1 - RTOL) * self.low or self.charged > (1 + RTOL) * self.high):
+            return ""
+        ends = " to ".join(dict.fromkeys(f"{end:.4g}" for end in (self.low, self.high)))
+        return f"a step is priced at {self.charged:.4g} {self.unit}, but in a short run it takes {ends} {self.unit}"
+
+    @property
+    def is_sharp(self) -> bool:
+        """Whether half and twice the charge would both be found."""
+        return all(self._replace(charged=factor * self.charged).fault for factor in (1 / 2, 2))
+
+
+def compare(setup: Setup, network: Network, cost_after: Callable[[float], Cost]) -> list[Comparison]:
+    """Compare each unit that the short run can count.  No run is made for steps that never repeat."""
+    method = setup.as_it_ran().method
+    values = setup.hyper | ({"gamma": SOME_RATE} if "gamma" in setup.hyper else {})
+    hyper = at(method.hypers(**values), 0)
+    clock, words = clock_of(method.program, hyper), every_word(method, hyper)
+    period = math.lcm(clock.period, 1 if "chance" in words else max(1, round(method.rounds(hyper))))
+    under_way = 1 + (hyper.tau if "delay" in words else 0)
+    periods = max(4 * under_way + 3, (FEWEST_WITH_COINS if "chance" in words else FEWEST_STEPS) // period)
+    if clock.branches_drift or periods * period > MOST_STEPS or any(isinstance(one, list) for one in values.values()):
+        return []
+
+    first = period * (max(clock.turns, default=0) // period + 1)  # after any warm-up
+    sampled = cast(int, setup.options.get("sampled") or 0)
+    drawn = sampled / setup.problem.n if sampled and words.isdisjoint({"sample", "each"}) else 1
+    steps = range(first, first + periods * period)
+    run = record(method, hyper, steps, drawn, not setup.topology or len(setup.topology.members) == 1)
+    if run is None or not any(task.sizes[1].kind for task in run.tasks):
+        return []
+
+    defaults = {"latency": LATENCY, "bandwidth": BANDWIDTH, "compute": DEFAULT_COMPUTE, "size": 4 * setup.problem.d}
+    given = {
+        name: value for name, value in with_renewed_defaults(network or {}, setup.problem).items() if value is not None
+    }
+    is_asynchronous = sampled and "stale" in words  # the first workers to finish make a round
+    units = ["rounds"] if is_asynchronous else ["rounds", "bits", *(() if network is None else ["seconds"])]
+    ends: dict[str, list[float]] = {}
+    for unit in units:
+        with suppress(Unsupported, UsageError):
+            watches = (Stopwatch(run, setup, defaults | given, upper=upper) for upper in (False, True))
+            ends[unit] = [
+                _bound_late_step(run, _accumulate(watch, unit), period, under_way, watch.upper) for watch in watches
+            ]
+    # Steps that differ at first are priced one by one, so a long run of them would be slow.
+    begin, end = (steps[periods // 2 * period], steps.stop) if clock.turns else (0, LONG_RUN * period)
+    before, after = cost_after(begin) if begin else Cost(0, 0, 0, 0), cost_after(end)
+    return [Comparison(unit, (after.of(unit) - before.of(unit)) / (end - begin), *own) for unit, own in ends.items()]
+
+
+def _accumulate(watch: Stopwatch, unit: str) -> np.ndarray:
+    """Return the cost up to the end of each step."""
+    run = watch.run
+    if unit == "seconds":
+        return np.maximum.accumulate(watch.finish_times())[[step.tasks.stop - 1 for step in run.steps]]
+    by_step = ([run.tasks[place] for place in step.tasks] for step in run.steps)
+    if unit == "bits":
+        return np.cumsum([sum(map(watch.bits, tasks)) for tasks in by_step])
+    return np.cumsum([_count_rounds(tasks, watch.upper) for tasks in by_step])
+
+
+def _count_rounds(tasks: Sequence[Task], upper: bool) -> float:
+    """A step that sends is one round.  Fragments of the model that are sent in turn make one together."""
+    sizes = [task.sizes[0] for task in tasks if task.word in AVERAGES or task.word == "gossip"]
+    if upper:
+        return bool(sizes)
+    return max((size.share if size.kind == VECTOR else bool(size.kind) for size in sizes), default=0)
+
+
+def _bound_late_step(run: Exchanges, totals: np.ndarray, period: int, under_way: int, upper: bool) -> float:
+    """With a delay, results arrive in bursts, so a mean takes as many periods as are under way at once."""
+    extreme = max if upper else min
+    if not any(step.coins for step in run.steps):
+        span, ends = 2 * under_way, totals[period - 1 :: period]
+        return float(extreme((ends[span:] - ends[:-span])[-under_way - 1 :])) / (span * period)
+
+    costs = defaultdict[tuple[int, tuple[bool, ...], float], list[float]](list)
+    for t in range((under_way + 2) * period, len(totals)):
+        costs[t % period, run.steps[t].coins, run.steps[t].probability].append(totals[t] - totals[t - 1])
+    if not math.isclose(sum(probability for *_, probability in costs), period):
+        raise Unsupported("some outcome of the coins did not come up")
+    return sum(probability * extreme(seen) for (*_, probability), seen in costs.items()) / period
+
+
+def compare_runs(history: History, clock: RunClock | None, changed: Network = None) -> list[Comparison]:
+    """Do that for the costs in the outputs of a guarantee.  ``changed`` is what the clock's network changes."""
+    setup, meter = setup_of(history), Meter(history, clock)
+    network = setup._on_network(changed)
+
+    def without_seconds(steps: float) -> Cost:
+        rounds, bits = (float(meter.convert(np.array([steps], float), unit)[0]) for unit in ("rounds", "bits"))
+        return Cost(steps, rounds, bits, None)
+
+    return compare(setup, network, meter.cost if is_steady(network or {}) else without_seconds)
+
+
+def find_fault(history: History, clock: RunClock | None = None, changed: Network = None) -> str:
+    with suppress(Unsupported, UsageError):  # a reader of the costs will get that message
+        comparisons = compare_runs(history, clock or clock_of_runs(history), changed)
+        return next((one.fault for one in comparisons if one.fault), "")
+    return ""
+
+
+def name_untested(history: History) -> Iterator[str]:
+    """Name the units in which a factor of 2 could pass."""
+    with suppress(Unsupported, UsageError):
+        clock = clock_of_runs(history)
+        tested = {one.unit for one in compare_runs(history, clock) if one.is_sharp}
+        if untested := [unit for unit in ("rounds", "bits", "seconds")[: 3 if clock else 2] if unit not in tested]:
+            yield f"the {join_with_and(untested)} of a step are not tested against a second count"
