@@ -28,8 +28,8 @@ NETWORK = {"latency": "30ms", "bandwidth": "10Gbit/s", "compute": "20ms", "size"
 PROBLEM = "quadratic(n={}, d=40, mu=0.5)"
 HIERARCHICAL = "hierarchical(per_node=2, local_latency=1ms, local_bandwidth=50Gbit/s)"
 COLLECTIVES = [
-    *"ring ring_all_gather doubling_all_gather bruck_all_gather recursive_doubling halving_doubling".split(),
-    *"binomial_tree tree parameter_server dedicated_servers in_network direct gloo uploads".split(),
+    *("ring", "ring_all_gather", "doubling_all_gather", "bruck_all_gather", "recursive_doubling", "halving_doubling"),
+    *("binomial_tree", "tree", "parameter_server", "dedicated_servers", "in_network", "direct", "gloo", "uploads"),
     HIERARCHICAL,
 ]
 
