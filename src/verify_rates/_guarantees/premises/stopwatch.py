@@ -24,7 +24,7 @@ from verify_rates.solvers.compressors.common import RandK, TopK
 from verify_rates.theory._measurements.nonlinear_links import BentBandwidth
 from verify_rates.theory._notation import units
 
-TIMED = {"latency", "bandwidth", "compute", "size", "collective", "encode", "value_bits"}
+TIMED = {"latency", "bandwidth", "compute", "size", "collective", "encode", "value_bits", "kept"}
 QUANTISERS = {"sign": (1, 0), "scaled_sign": (1, 32), "norm_sign": (1, 32), "natural": (9, 0)}  # entry, scale
 PEERS = ("direct", "gloo")
 SERVERS = ("dedicated_servers", "parameter_server", "in_network")
@@ -45,7 +45,10 @@ def _read_speeds(given: object) -> list[float]:
 
 
 class Stopwatch:
-    """It raises Unsupported or UsageError for what it has no formula."""
+    """It raises Unsupported or UsageError where it has no formula.
+
+    The network may say which share of the entries is ``kept``, if that is not a whole number of the problem's.
+    """
 
     def __init__(self, run: Exchanges, setup: Setup, network: Mapping[str, object], *, upper: bool) -> None:
         self.run, self.setup, self.network, self.upper = run, setup, network, upper
@@ -63,7 +66,8 @@ class Stopwatch:
             raise Unsupported("these messages")
         if type(compressor) in (TopK, RandK):
             rng = np.random.default_rng(0)
-            kept = -(-int(np.count_nonzero(compressor(1 + rng.random((1, d)), [rng]))) * entries // d)
+            share = self.network.get("kept") or np.count_nonzero(compressor(1 + rng.random((1, d)), [rng])) / d
+            kept = math.ceil(round(cast(float, share) * entries, 3))
             has_indices = kept < entries or self.upper
             return kept * (width + has_indices * math.ceil(math.log2(entries))), kept * width
 
@@ -101,7 +105,8 @@ class Stopwatch:
     @cached_property
     def _links(self) -> np.ndarray:
         """Who hears whom in each of the graphs."""
-        assert self.setup.topology is not None
+        if self.setup.topology is None:
+            raise Unsupported("a gossip without a graph")
         return (self.setup.topology.members != 0) & ~np.eye(self.setup.problem.n, dtype=bool)
 
     def bits(self, task: Task) -> float:
