@@ -20,6 +20,7 @@ with later():
 # Lengths are shares of 1 + ||x||.
 NEAR = 1e-5  # a solver's minimiser may miss its corner by so much
 SHARPER = 100  # a corner bends the function so many times more than a move of length 1 does
+LONGER = 1e4  # far from 0, that move must still be so many times longer than one next to the corner
 PROBES = (1e-1, 1e-3)  # the distances at which a lower value is sought
 MAX_CUTS = 60  # subgradients that one such search collects
 FAR = (1.0, 1e3)  # the distances at which long subgradients are sought
@@ -39,7 +40,8 @@ def is_corner(problem: Oracle, x: np.ndarray) -> bool:
     if np.isfinite(problem.constants.L_max):
         return False
     direction = _unit(np.random.default_rng(0).standard_normal(problem.d))
-    lengths = (NEAR * (1 + float(np.linalg.norm(x))), 1.0)
+    near = NEAR * (1 + float(np.linalg.norm(x)))
+    lengths = (near, max(1.0, LONGER * near))
     short, long = (
         np.linalg.norm(problem.grads(x + h * direction) - problem.grads(x - h * direction)) / h for h in lengths
     )

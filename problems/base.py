@@ -21,7 +21,7 @@ from typing import Any, ClassVar
 import numpy as np
 
 from verify_rates._support.lazy_imports import later
-from verify_rates._support.limits import require_memory
+from verify_rates._support.limits import require_memory, within_memory
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported, UsageError, real
 from verify_rates.problems._edits import first_checksums
@@ -56,6 +56,7 @@ _EMPTY = Data(
     params=np.empty(0),
 )
 _SIZES = ("n", "d", "m", "batch", "hidden", "vocabulary", "width", "rows", "columns", "rank", "components", "dim")
+_TAKE_LESS = "take a smaller problem, or fewer rows with the option samples"
 _COPIES = 2  # while it is made
 
 
@@ -118,6 +119,7 @@ class Problem(abc.ABC):
     _minimiser_error = 0.0  # bounds the distance from x_star to a true minimiser; ``_constants`` sets it if it searches
 
     @one_thread()
+    @within_memory("the problem's data", _TAKE_LESS)
     def __post_init__(self) -> None:
         if vars(self).get("shards") == "iid":  # records and digests keep one name for this split
             vars(self)["shards"] = "homogeneous"
@@ -230,6 +232,7 @@ class Problem(abc.ABC):
 
     @cached_property
     @one_thread()
+    @within_memory("the arrays for the problem's constants", _TAKE_LESS)
     def constants(self) -> Constants:
         """The constants of :class:`verify_rates.solvers.oracle.Constants`, exact or rounded to the safe side."""
         return self._with_noise(self._constants())

@@ -65,6 +65,7 @@ _SUSPECT = 3.0  # standard errors from which a variance or a bias is tested
 _LEVEL = 1e-9  # of one test; a point has at most five, which leaves most of 1e-6 to the tests of a compressor
 _FRESH_BATCHES = 10  # of a test, each as large as the sample that raised the suspicion
 _SHORTER_STEPS = 8  # so often a difference that crosses a kink is taken again
+_OFF_CENTRE = 0.37  # where a segment is tested for kinks; at its middle, two opposite corners would cancel
 _SHORTER_BY = 10  # the factor between two such lengths
 _AT_CORNER = 1e-6  # of the first length; a kink that a difference so short still crosses is at the point itself
 _BARE_RTOL = 1e-4  # without constants; it leaves room for a guard such as log(p + 1e-7) that the gradient ignores
@@ -305,16 +306,18 @@ def _gradients(
         if is_coarse:  # the slope along a random direction alone would vanish in this tolerance
             v = v / np.linalg.norm(v) + 2 * _normalised(weighted_mean(problem, problem.grads(x))[None])[0]
         v /= np.linalg.norm(v)
-        h = step * (1 + float(np.linalg.norm(x)))
+        h = first_length = step * (1 + float(np.linalg.norm(x)))
         finding = _wrong_slope(problem, x, v, h, rtol, unit)
+        # Across corners, a later difference may also agree by chance.
+        has_corners = finding is not None and math.isinf(problem.constants.L)
         for _ in range(_SHORTER_STEPS):
-            if finding is None or not _has_kink(problem, x, h * v, rtol):
+            if (finding is None and not has_corners) or not _has_kink(problem, x, h * v, rtol):
                 break
             h /= _SHORTER_BY
             finding = _wrong_slope(problem, x, v, h, rtol, unit)
         if finding is None:
             continue
-        if math.isinf(problem.constants.L) and h < _AT_CORNER * step and _has_kink(problem, x, h * v, rtol):
+        if math.isinf(problem.constants.L) and h < _AT_CORNER * first_length and _has_kink(problem, x, h * v, rtol):
             continue  # a subgradient need not be the mean of the two slopes
         # Without L, the coarse tolerance covers the rounding, and gradients may be too costly to spend on it.
         rounding = 0.0 if _is_bare(problem) else _rounding_of_gradients(problem, x)
@@ -356,12 +359,14 @@ def _wrong_slope(problem: Oracle, x: np.ndarray, v: np.ndarray, h: float, rtol: 
     difference = (4 * fine - coarse) / 3  # without the terms of h^2
     gradient = weighted_mean(problem, problem.grads(x))
     slope = float(gradient @ v)
-    rounding = unit * (abs(ends[0][0]) + abs(ends[0][1])) / h
     L = abs(problem.constants.L)
     if math.isinf(L):  # what the gradients do along this segment
         change = weighted_mean(problem, problem.grads(x + h * v) - problem.grads(x - h * v))
         L = float(np.linalg.norm(change)) / (2 * h)
     size = float(np.linalg.norm(gradient)) + h * L
+    rounding = (
+        unit * (abs(ends[0][0]) + abs(ends[0][1]) + size * float(np.linalg.norm(x))) / h
+    )  # x + h v is rounded too
     # Where the curvature jumps, as in a Huber function, an error of order h remains.
     jump = min(abs(coarse - fine), h * L / 2)
     if abs(slope - difference) <= rtol * size + rounding + jump:
@@ -371,9 +376,9 @@ def _wrong_slope(problem: Oracle, x: np.ndarray, v: np.ndarray, h: float, rtol: 
 
 def _has_kink(problem: Oracle, x: np.ndarray, move: np.ndarray, rtol: float) -> bool:
     """Whether the gradient jumps or bends between x - move and x + move.  A difference then misses the slope at x."""
-    before, here, after = (weighted_mean(problem, problem.grads(point)) for point in (x - move, x, x + move))
+    before, here, after = (weighted_mean(problem, problem.grads(x + share * move)) for share in (-1, _OFF_CENTRE, 1))
     size = max(np.linalg.norm(gradient) for gradient in (before, here, after))
-    return bool(np.linalg.norm(before - 2 * here + after) > rtol * size)
+    return bool(np.linalg.norm((1 - _OFF_CENTRE) * before - 2 * here + (1 + _OFF_CENTRE) * after) > rtol * size)
 
 
 def _curvature(

@@ -8,8 +8,9 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeGuard
+from typing import TypeGuard, TypeVar
 
+from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
 from verify_rates.solvers._specs import option, split_spec
 
@@ -20,7 +21,9 @@ IDX_NAME = re.compile(  # as train-images-idx3-ubyte.gz, t10k-labels.idx1-ubyte 
     r"(?P<collection>(?![._~]).*?)(?P<part>train|t10k|test)[-_](?P<kind>images|labels)[-_.]idx\d[-_.]\w+(\.(gz|bz2|xz))?",
     re.IGNORECASE,
 )
+_ROW_OF_NUMBERS = re.compile(rb"^ *[-+]?\.?\d[-+.eE\d]*[ ,;\t]+[-+]?\.?\d", re.MULTILINE)
 _WITH_OPTIONS = re.compile(r"(.+?)\s*(\(\s*\w+\s*=.*\))\s*")
+Given = TypeVar("Given")
 
 
 def without_options(given: object) -> tuple[object, dict[str, object]]:
@@ -35,12 +38,21 @@ def without_options(given: object) -> tuple[object, dict[str, object]]:
         if not all(own.items() <= options.items() for _, own in split):
             raise UsageError("the files have different options; give the options once, and they hold for all files.")
         return [path for path, _ in split], options
+    given = in_home(given)
     if not isinstance(given, str) or os.path.exists(given) or not (parts := _WITH_OPTIONS.fullmatch(given)):
         return given, {}
     _, unnamed, named = split_spec(f"data{parts[2]}", "the data")
     if unnamed:
         raise UsageError(f"{unnamed[0]!r} in {given!r} is not of the form key=value, as in FILE(label=NAME).")
     return parts[1], {key: option(text) for key, text in named.items()}
+
+
+def in_home(given: Given) -> Given | str:
+    """Expand the ~ of a path.  Within a problem's text, or in Python, no shell has done that."""
+    is_in_home = (
+        isinstance(given, (str, os.PathLike)) and os.fspath(given).startswith("~") and not os.path.exists(given)
+    )
+    return os.path.expanduser(str(given)) if is_in_home else given
 
 
 def paths_in(given: object) -> list[str]:
@@ -58,11 +70,11 @@ def _is_list_of_paths(given: object) -> TypeGuard[Sequence[str | os.PathLike[str
 def files_in(given: object) -> list[str] | None:
     """The files of a folder, of a pattern such as ``site_*.csv``, or of a list of paths.  None for anything else."""
     if _is_list_of_paths(given):
-        return [file for item in given for file in files_in(item) or [os.fspath(item)]]
+        return [file for item in given for file in files_in(item) or [os.fspath(in_home(item))]]
     if not isinstance(given, (str, os.PathLike)):
         return None
-    path = os.fspath(given)
-    if idx_files := _idx_files_in(path):
+    path = os.fspath(in_home(given))
+    if idx_files := idx_files_in(path, yields_to_tables=True):
         return idx_files
     if os.path.isfile(path):
         return None
@@ -80,28 +92,51 @@ def files_in(given: object) -> list[str] | None:
     return files
 
 
-def _idx_files_in(path: str) -> list[str]:
-    """The IDX files of a folder or a pattern, or those of the set to which one file belongs."""
+def idx_files_in(path: str, *, yields_to_tables: bool = False) -> list[str]:
+    """The IDX files of a folder or a pattern, or those of the set to which one file belongs.
+
+    torchvision stores them in ROOT/MNIST/raw, and each of these three folders stands for them.
+    """
     if os.path.isfile(path):
         folder, name = os.path.split(path)
         if not (own := IDX_NAME.fullmatch(name)):
             return []
-        beside = _idx_files_in(folder or os.curdir)
+        beside = _idx_files_among(entries_in(folder or os.curdir))
         return [file for file in beside if os.path.basename(file).startswith(name[: own.end("part")])]
     entries = entries_in(path) if os.path.isdir(path) or "*" in path else []
-    files = [entry for entry in entries if os.path.isfile(entry) and not is_no_data(os.path.basename(entry))]
-    if not files and os.path.isdir(raw := os.path.join(path, "raw")):  # as torchvision stores them
-        return _idx_files_in(raw)
-    return [file for file in files if IDX_NAME.fullmatch(os.path.basename(file))]
+    if files := _idx_files_among(entries):
+        return files
+    entries = [entry for entry in entries if not is_no_data(os.path.basename(entry))]
+    folders = [folder for entry in filter(os.path.isdir, entries) for folder in (entry, os.path.join(entry, "raw"))]
+    sets = {folder: files for folder in folders if (files := _idx_files_among(entries_in(folder)))}
+    if not sets or (yields_to_tables and any(map(_may_be_a_table, filter(os.path.isfile, entries)))):
+        return []
+    if len(sets) > 1 and (raw := os.path.join(path, "raw")) not in sets:
+        raise UsageError(f"{path} has IDX files in {join_with_and(list(sets)[:4])}; give one of these folders.")
+    return sets[raw] if len(sets) > 1 else next(iter(sets.values()))
+
+
+def _idx_files_among(entries: list[str]) -> list[str]:
+    return [entry for entry in entries if IDX_NAME.fullmatch(os.path.basename(entry)) and os.path.isfile(entry)]
+
+
+def _may_be_a_table(file: str) -> bool:
+    """Tell samples from notes, scripts and archives, by the file's ending or by a row of numbers."""
+    endings = set(Path(file.lower()).suffixes)
+    if endings & {*_DATA_ENDINGS, ".gz", ".bz2", ".xz"}:
+        return ".tar" not in endings
+    with suppress(OSError), open(file, "rb") as content:
+        start = content.read(4096)
+        return b"\0" not in start and (b'"user' in start or _ROW_OF_NUMBERS.search(start) is not None)  # LEAF, or text
+    return True
 
 
 def entries_in(given: object) -> list[str]:
     """All files and subfolders of a folder, of a pattern, or of those in a list."""
     if _is_list_of_paths(given):
         return [entry for item in given for entry in entries_in(item)]
-    if not isinstance(given, (str, os.PathLike)) or os.path.isfile(given):
+    if not isinstance(given, (str, os.PathLike)) or os.path.isfile(path := os.fspath(in_home(given))):
         return []
-    path = os.fspath(given)
     try:
         entries = [os.path.join(path, name) for name in os.listdir(path)] if os.path.isdir(path) else glob.glob(path)
     except OSError as error:

@@ -6,11 +6,14 @@ import bz2
 import codecs
 import gzip
 import hashlib
+import io
 import lzma
+import os
 import re
 import zlib
 from collections.abc import Callable
 
+from verify_rates._support.limits import require_memory
 from verify_rates.errors import UsageError
 
 PACKED: dict[bytes, Callable[[bytes], bytes]] = {  # by their first bytes
@@ -18,6 +21,9 @@ PACKED: dict[bytes, Callable[[bytes], bytes]] = {  # by their first bytes
     b"BZh": bz2.decompress,
     b"\xfd7zXZ": lzma.decompress,
 }
+_OPENERS = dict(zip(PACKED, (gzip.open, bz2.open, lzma.open), strict=True))
+_PIECE = 2**24  # bytes that are unpacked at once
+SMALLER = "give a file with fewer samples"
 ZIP = b"PK\x03\x04"
 NO_PICKLES = "is a pickle, which could run any code when it is loaded"
 _NO_TEXT = {
@@ -38,13 +44,26 @@ def unpacked(path: str) -> tuple[bytes, str]:
     """The bytes of a file, decompressed if need be, and the SHA-256 of the file itself."""
     try:
         with open(path, "rb") as file:
+            require_memory(os.path.getsize(path), path, SMALLER)
             raw = file.read()
-        content = next((unpack(raw) for start, unpack in PACKED.items() if raw.startswith(start)), raw)
+        content = next((_unpack(path, raw, opener) for start, opener in _OPENERS.items() if raw.startswith(start)), raw)
     except IsADirectoryError:
         raise UsageError(f"{path} is a folder, not a LIBSVM file.") from None
+    except UsageError:
+        raise
     except (OSError, EOFError, ValueError, zlib.error, lzma.LZMAError) as error:
         raise UsageError(f"{path} cannot be read: {error}.") from None
     return content, hashlib.sha256(raw).hexdigest()
+
+
+def _unpack(path: str, raw: bytes, opener: Callable[[io.BytesIO], io.BufferedIOBase]) -> bytes:
+    """Stop before the memory is full, since the system would end the process without a word."""
+    content = io.BytesIO()
+    with opener(io.BytesIO(raw)) as file:
+        while piece := file.read(_PIECE):
+            content.write(piece)
+            require_memory(2 * content.tell(), f"the unpacked start of {path}", SMALLER)  # its numbers need room too
+    return content.getvalue()
 
 
 def text_bytes(path: str, content: bytes, wanted: str = "CSV") -> bytes:

@@ -17,13 +17,15 @@ from verify_rates.errors import Unsupported, UsageError, found, nearest
 from verify_rates.problems._minimisers import minimiser_error
 from verify_rates.problems._sums.members import CLASSES, member, tilted
 from verify_rates.problems._sums.terms import TERMS, Term, affine, root
-from verify_rates.problems._sums.zeros import ROUNDING, Zero, radius_of, residual_of, zero_of
+from verify_rates.problems._sums.zeros import ROUNDING, Zero, radius_of, residual_of, rounding_of_format, zero_of
 from verify_rates.problems._wrapped_problem import wrap_problem
 from verify_rates.problems.base import _LATER_NAMES, Family, number
 from verify_rates.solvers._problem_kinds import SumOfTerms
 from verify_rates.solvers._sums import Written, objective_of, terms_of
+from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers._users_data import has_users_data
 from verify_rates.solvers._worker_weights import require_equal_workers
+from verify_rates.solvers.compressors._precision import FLOAT32
 from verify_rates.solvers.oracle import Constants
 from verify_rates.solvers.words import of_each_worker
 
@@ -218,11 +220,12 @@ class Sum(SumOfTerms):
 
     def _least_value(self, x: np.ndarray | None, descent: float) -> tuple[float, float]:
         """By convexity, f* is at most ``descent`` below the value at x."""
-        terms = self._weighted(dict.fromkeys(self.objective, 1.0))[0]
+        terms, weights = self._weighted(dict.fromkeys(self.objective, 1.0))
         if not all(term.value for term in terms):
             return -math.inf, math.inf
         if x is not None:
-            room = ROUNDING * sum(abs(self.value_of(name, x)) for name in self.objective)
+            rtol = FLOAT32.rtol if rounding_of_format(terms, weights, x) else ROUNDING
+            room = rtol * sum(abs(self.value_of(name, x)) for name in self.objective)
             return self.value(x) - room - descent, self.value(x) + room
         known = self.problems == [self.base] and self.first in self.objective and not any(term.own for term in terms)
         if known and not self.base.constants.convex:  # our other terms are at least 0
@@ -325,7 +328,14 @@ def as_term(problem: Any, per_worker: bool = False) -> Term:
     smooth = "quadratic" if is_quadratic else "smooth_strongly_convex" if convex else "smooth"
     kind = smooth if math.isfinite(L) else "strongly_convex" if convex else ""
     return Term(
-        problem.name, kind, L, max(mu, 0.0), problem.value, lambda x: problem.grads(x).mean(axis=0), d=problem.d
+        problem.name,
+        kind,
+        L,
+        max(mu, 0.0),
+        problem.value,
+        lambda x: problem.grads(x).mean(axis=0),
+        d=problem.d,
+        is_users_problem=is_own(problem),
     )
 
 

@@ -72,6 +72,7 @@ class Term:
     lmo: Map | None = None  # g -> a point of the set with the least <g, x>
     d: int | None = None  # None: any dimension
     own: tuple[Map, ...] = ()  # the user's functions
+    is_users_problem: bool = False
 
     def within(self, kind: str) -> bool:
         """Whether the term belongs to this class."""

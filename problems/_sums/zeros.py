@@ -16,6 +16,7 @@ ACCEPTED = (
 )
 PATIENCE = 50  # steps without improvement
 ROUNDING = 1e-14  # of a value or a gradient, relative to the sizes from which it is computed
+SHORT_STEP, SHORT_STEPS = 1e-6, 16  # each spans a few numbers in float32
 SETTLED = 1e-9  # the relative error of an accepted point at the slowest rate that gets there
 
 
@@ -35,7 +36,23 @@ def residual_of(terms: Sequence[Term], weights: Sequence[float], zero: Zero) -> 
         gradient = term.gradient(zero.x) if is_lipschitz and term.gradient else found
         total += weight * gradient
         size += weight * (float(np.linalg.norm(gradient)) + (term.L if is_lipschitz else 1.0) * length)
-    return float(np.linalg.norm(total)) + ROUNDING * size
+    return float(np.linalg.norm(total)) + ROUNDING * size + rounding_of_format(terms, weights, zero.x)
+
+
+def rounding_of_format(terms: Sequence[Term], weights: Sequence[float], x: np.ndarray) -> float:
+    """Return the error of the weighted gradients near x, as far as a user's terms compute in a short format.
+
+    A smooth function has next to no third differences, so these show its rounding.
+    """
+    move = SHORT_STEP * (1 + np.abs(x)) * np.random.default_rng(0).standard_normal(len(x))
+    error = 0.0
+    for term, weight in zip(terms, weights, strict=True):
+        if (term.own or term.is_users_problem) and term.within("lipschitz_operator") and term.gradient:
+            nearby = np.array([term.gradient(x + k * move) for k in range(1, SHORT_STEPS)])
+            noise = float(np.median(np.linalg.norm(np.diff(nearby, 3, axis=0), axis=1)))  # a kink spoils only a few
+            size = float(np.linalg.norm(nearby[0]) + term.L * (1 + np.linalg.norm(x)))
+            error += weight * noise if noise > SETTLED * size else 0.0
+    return error
 
 
 def radius_of(terms: Sequence[Term], weights: Sequence[float], zero: Zero) -> float:
@@ -62,7 +79,7 @@ def zero_of(terms: Sequence[Term], weights: Sequence[float], start: np.ndarray) 
     steps = [gamma * len(backward) * weights[k] for k in backward]
     accelerated = len(backward) <= 1 and all(term.value for term in terms)  # then this is FISTA with restarts
     z = last = np.tile(start, (max(len(backward), 1), 1))
-    least, improved, restarted = math.inf, 0, 0
+    least, improved, restarted, rounding = math.inf, 0, 0, 0.0
     for t in range(MOST_STEPS):
         x = z.mean(axis=0)
         v = 2 * x - z - gamma * sum(weights[k] * terms[k].grad(x) for k in forward)
@@ -76,7 +93,10 @@ def zero_of(terms: Sequence[Term], weights: Sequence[float], start: np.ndarray) 
             return None
         if move < 0.9 * least:
             least, improved = move, t
-        if move <= ACCEPTED and (not move or t > improved + PATIENCE):
+        is_stuck = t > improved + PATIENCE
+        if t == improved + PATIENCE + 1 and move > ACCEPTED:
+            rounding = gamma * rounding_of_format(terms, weights, x)
+        if (move <= ACCEPTED and (not move or is_stuck)) or (is_stuck and np.linalg.norm(y - x) < rounding):
             gradients = {k: (v[j] - y[j]) / steps[j] for j, k in enumerate(backward)} | {
                 k: terms[k].grad(y[0]) for k in forward
             }

@@ -291,7 +291,7 @@ def _classes_in(targets: torch.Tensor) -> Iterator[torch.Tensor]:
         yield targets.long()
     shares = targets.float()
     for axis in _axes(shares) if shares.ndim > 1 and shares.min() >= 0 else ():
-        if torch.allclose(shares.sum(axis), torch.ones(()), rtol=SLOPE_RTOL):
+        if torch.allclose(shares.sum(axis), shares.new_ones(()), rtol=SLOPE_RTOL):
             yield shares.argmax(axis)
 
 

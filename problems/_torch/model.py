@@ -287,7 +287,11 @@ class Model:
 
 def loss_in(name: str, loss: Loss, outputs: object, call: Call) -> torch.Tensor:
     """The loss of the module's outputs.  Without a loss function, they hold it."""
-    found = _own_loss(outputs) if loss is None else called(f"the loss, on {name},", loss, outputs, call.targets)
+    try:
+        found = _own_loss(outputs) if loss is None else called(f"the loss, on {name},", loss, outputs, call.targets)
+    except UsageError as refusal:
+        _require_an_output_for_each_label(name, outputs, call.targets, refusal)
+        raise
     if isinstance(found, torch.Tensor) and found.numel() == 1:
         return found
     what = f"the shape {tuple(found.shape)}" if isinstance(found, torch.Tensor) else f"a {type(found).__name__}"
@@ -297,6 +301,18 @@ def loss_in(name: str, loss: Loss, outputs: object, call: Call) -> torch.Tensor:
             f"but on {name} it gives {what}; give it labels, or give a loss function."
         )
     raise UsageError(f"the loss must return a scalar tensor, the mean over the batch, but it returns {what}.")
+
+
+def _require_an_output_for_each_label(name: str, scores: object, labels: object, refusal: UsageError) -> None:
+    """Name the usual cause of an index error in a loss.  EMNIST's letters, for one, count from 1."""
+    if not (isinstance(scores, torch.Tensor) and isinstance(labels, torch.Tensor)) or labels.is_floating_point():
+        return
+    is_of_index = isinstance(refusal.__cause__, IndexError) and scores.ndim > 1
+    if is_of_index and (largest := int(labels.max())) >= (count := scores.shape[1]):
+        raise UsageError(
+            f"{name} has the label {largest}, but the module has only {count} outputs, for the labels 0 to "
+            f"{count - 1}; give it an output for each label from 0 on."
+        ) from refusal.__cause__
 
 
 def _own_loss(outputs: object) -> object:

@@ -10,6 +10,7 @@ import copy
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from types import GeneratorType
 from typing import NamedTuple, cast
 
 import numpy as np
@@ -100,6 +101,8 @@ class Prober:
         with watched((lambda *heard: results.append(heard[-1])) if one.has_loss_inside else None):
             self._nest = one.forward(self.call)
         self.outputs = dict(floats_in(self._nest))
+        self._others = [leaf for _, leaf in _leaves_in(self._nest) if not isinstance(leaf, torch.Tensor)]
+        self._items = {id(leaf): list(leaf) for leaf in self._others if isinstance(leaf, GeneratorType)}
         self._order = {id(result): k for k, result in reversed(list(enumerate(filter(_is_trained, results))))}
 
     def probe(self, seed: int = 0, centre: float = CENTRE) -> Probed:
@@ -120,7 +123,10 @@ class Prober:
 
     def _copy_with(self, probes: dict[int, torch.Tensor]) -> tuple[object, Call]:
         """A loss may change its scores and its targets in place."""
-        memo = {id(one): probes.get(id(one), one.detach()).clone() for one in self.outputs.values()}
+        # All else is shared: PyTorch cannot copy a deeper tensor that has a graph, nor Python a generator.
+        memo: dict[int, object] = {id(leaf): leaf for leaf in self._others}
+        memo |= {key: iter(items) for key, items in self._items.items()}
+        memo |= {id(one): probes.get(id(one), one.detach()).clone() for one in self.outputs.values()}
         nest = called("copying the module's outputs", copy.deepcopy, self._nest, memo)
         return nest, self.call._replace(targets=copy.deepcopy(self.call.targets))
 
@@ -144,20 +150,26 @@ def _is_trained(result: object) -> bool:
     return isinstance(result, torch.Tensor) and result.requires_grad
 
 
-def floats_in(nest: object, place: Place = ()) -> Iterator[tuple[Place, torch.Tensor]]:
+def floats_in(nest: object) -> Iterator[tuple[Place, torch.Tensor]]:
     """The real tensors in tuples, lists, dicts and the attributes of objects, each with its place."""
-    if isinstance(nest, torch.Tensor):
-        yield from [(place, nest)] * nest.is_floating_point()
-        return
+    leaves = _leaves_in(nest)
+    return ((place, leaf) for place, leaf in leaves if isinstance(leaf, torch.Tensor) and leaf.is_floating_point())
+
+
+def _leaves_in(nest: object, place: Place = ()) -> Iterator[tuple[Place, object]]:
+    """All that is not opened: tensors, modules, plain values, and containers below the greatest depth."""
     parts: Mapping[object, object] = {}
     if isinstance(nest, Mapping):
         parts = nest
     elif isinstance(nest, (tuple, list)):
         parts = dict(zip(getattr(nest, "_fields", itertools.count()), nest, strict=False))
-    elif not isinstance(nest, nn.Module):
+    elif not isinstance(nest, nn.Module | torch.Tensor):
         parts = {name: getattr(nest, name, None) for name in getattr(nest, "__dict__", getattr(nest, "__slots__", ()))}
-    for key, part in parts.items() if len(place) < MOST_DEPTH else ():
-        yield from floats_in(part, (*place, key))
+    if not parts or len(place) == MOST_DEPTH:
+        yield place, nest
+        return
+    for key, part in parts.items():
+        yield from _leaves_in(part, (*place, key))
 
 
 def derivative(of: torch.Tensor, by: torch.Tensor, along: torch.Tensor | None = None) -> torch.Tensor:

@@ -139,22 +139,28 @@ def _look(batch: object) -> object:
 
 
 def _fitting_form(model: Model, samples: Samples, batch: object) -> Form:
-    """If none fits, the refusal is that of the likeliest one, with all numbers in the module's format."""
-    refusals: list[UsageError] = []
+    """If none fits, the refusal is that of the likeliest layout that the module takes, with numbers in its format."""
+    refusals: dict[Form, tuple[Form, UsageError]] = {}
     list_forms = forms_of_images if samples.has_pixels else forms_of
     for form in list_forms(samples.name, batch, model.module, model.loss is not None):
         samples.form = form
         try:
             _gradient(model, samples)
         except UsageError as refusal:
-            layout = form._replace(input_format=None, target_format=None)
-            if not refusals:
-                likeliest = layout
-            if layout == likeliest:
-                refusals.append(refusal)
+            refusals[form._replace(input_format=None, target_format=None)] = form, refusal
         else:
             return form
-    raise refusals[-1]
+    of_loss = (refusal for form, refusal in refusals.values() if _module_takes(model, samples, form))
+    raise next(of_loss, next(iter(refusals.values()))[1])
+
+
+def _module_takes(model: Model, samples: Samples, form: Form) -> bool:
+    try:
+        call = form.call(samples.name, model.take(samples, _rows(samples, model.batch), 0), model.device)
+        called("the module", model.module, *call.inputs, **call.named)
+    except UsageError:
+        return False
+    return True
 
 
 # --- refusals ---

@@ -10,9 +10,10 @@ from typing import NamedTuple, cast
 import numpy as np
 
 from verify_rates._support.lazy_imports import later
+from verify_rates._support.limits import within_memory
 from verify_rates.errors import UsageError
 from verify_rates.problems._data.files import NoSamples
-from verify_rates.problems._data.idx import WHITE, are_idx_files, read_images
+from verify_rates.problems._data.idx import WHITE, read_images
 from verify_rates.problems._data.purpose import Purpose
 from verify_rates.problems._data.repeated_rows import of_repeated_keys, of_repeated_rows
 from verify_rates.problems._data.scales import measure_size, of_other_scale
@@ -25,7 +26,7 @@ from verify_rates.problems._torch.random_state import python_put_back, torch_put
 from verify_rates.problems._torch.sources import Collate, Columns, Source, source_of
 from verify_rates.problems._torch.trial import warn
 from verify_rates.problems.base import choice
-from verify_rates.solvers._data_paths import files_in
+from verify_rates.solvers._data_paths import idx_files_in, in_home
 from verify_rates.solvers._user_errors import called
 
 with later():
@@ -79,9 +80,10 @@ def _is_path(given: object) -> bool:
     return isinstance(given, (str, os.PathLike))
 
 
+@within_memory("the images", "give a Dataset that reads them one by one")
 def _of_folder(given: object, purpose: Purpose) -> Source:
     path = str(given)
-    if not are_idx_files(files := files_in(given) or []):
+    if not (files := idx_files_in(in_home(path))):
         raise UsageError(f"{path} is no folder of IDX files, such as train-images-idx3-ubyte.gz; give tensors instead.")
     images = read_images(path, files, purpose)
     for sentence in images.account.warnings:

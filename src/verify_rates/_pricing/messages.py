@@ -45,6 +45,7 @@ class Messages:
     is_mask : it draws a mask that the workers share.
     is_counted : the length of a message depends on the data, so the runs count it.
     meant : the delta that its text asks for, as 0.01 for "topk:1%".  A small problem may have to round that.
+    listed : the deltas to which the user has limited the tuning.
     shapes : of the model's tensors, if the problem has layers.
     length : the dimension of the problem that is run.
     """
@@ -56,6 +57,7 @@ class Messages:
     meant: float | None = None
     shapes: Shapes = ()
     length: int = 0
+    listed: tuple[float, ...] = ()
 
     @classmethod
     def of(cls, given: str | Compressor, d: int, is_mask: bool = False, shapes: Shapes = ()) -> Messages:
@@ -113,11 +115,15 @@ class Messages:
     def nearest_deltas(self, d: int, wanted: list[float]) -> list[float]:
         """Round the wanted deltas to whole numbers of entries, the largest first.
 
-        A given k has its own delta alone.
+        A given k has its own delta alone, and listed deltas take the place of the wanted ones.
         """
         assert isinstance(self.compressor, Sparsifier)
         size = self._block_size(d)
-        counts = {max(1, round(fraction * size)) for fraction in wanted} if self.is_tuned else {self.compressor.k}
+        counts = (
+            {max(1, round(fraction * size)) for fraction in self.listed or wanted}
+            if self.is_tuned
+            else {self.compressor.k}
+        )
         return [count / size for count in sorted(counts, reverse=True)]
 
     def at(self, d: int, fraction: float) -> Compressor:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import sys
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from verify_rates.errors import UsageError
@@ -32,6 +33,17 @@ else:
 def memory() -> int:
     """The bytes that this process may use: the least of the machine's memory, its container's, and ``ulimit -v``."""
     return min(limit for limit in [_UNKNOWN_MEMORY, *_limits_of_system()] if limit > 0)
+
+
+@contextmanager
+def within_memory(what: str, instead: str) -> Iterator[None]:
+    """Say in one sentence that an allocation has failed, where no estimate could foresee it."""
+    try:
+        yield
+    except (MemoryError, RuntimeError) as error:
+        if isinstance(error, RuntimeError) and "can't allocate memory" not in str(error):  # as PyTorch says it
+            raise
+        raise UsageError(f"{what} do not fit into the memory of {memory() / 1e9:.3g} GB; {instead}.") from None
 
 
 def require_memory(needed: float, job: str, instead: str) -> None:

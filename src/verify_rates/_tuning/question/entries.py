@@ -18,8 +18,8 @@ from functools import cached_property
 from typing import cast, get_type_hints
 
 from verify_rates._arguments import userfile
-from verify_rates._arguments.spellings import read_delta, split_method
-from verify_rates._pricing.axes import READERS
+from verify_rates._arguments.spellings import read_delta, split_method, without_share
+from verify_rates._pricing.axes import Range, read_values
 from verify_rates._pricing.messages import CONTRACTIVE, MASK, Messages
 from verify_rates._pricing.settings import (
     Setting,
@@ -71,6 +71,7 @@ class Entry:
     is_in_hindsight : it is the tuned rival of such a rule.
     reweights : its server weighs each update by how seldom that worker arrives.
     delta : the compression ratio that was given for this method alone.
+    deltas : those among which it is tuned, if several were given.
     """
 
     method: Method
@@ -84,6 +85,7 @@ class Entry:
     is_in_hindsight: bool = False
     reweights: bool = False
     delta: float | None = None
+    deltas: tuple[float, ...] = ()
 
     @property
     def label(self) -> str:
@@ -112,7 +114,7 @@ class Entry:
         """What the user has given in the method's brackets, in a fixed order."""
         given = [f"{name}={value:g}" for name, value in self.hyper.items()]
         given += self.control.given if self.control else []
-        for name, values in self.lists.items():
+        for name, values in {**self.lists, **({"delta": self.deltas} if self.deltas else {})}.items():
             texts = ", ".join(f"{value:g}" for value in values)
             given.append(f"{name}=[{texts}]")
         if self.buffers:
@@ -326,8 +328,8 @@ def _require_consistent(entries: list[Entry]) -> None:
                 f"the claim {entry.claims[0].id} is not about the arrivals of a time line, which compare gives to "
                 f"{entry.method.name}; test it with check."
             )
-        if (entry.names_compressor or entry.delta) and not entry.compresses:
-            unused = "delta" if entry.delta else "compressor"
+        if (entry.names_compressor or entry.delta or entry.deltas) and not entry.compresses:
+            unused = "delta" if entry.delta or entry.deltas else "compressor"
             raise UsageError(f"{entry.method.name} does not compress; leave its {unused} out.")
         if len({is_convex(claim) for claim in entry.claims}) < len(entry.claims):
             raise UsageError(f"{entry.method.name} has two claims about the same functions; compare one at a time.")
@@ -370,7 +372,7 @@ def read_entry(spec: MethodSpec) -> Entry:
     own = method.hyper._fields
     compressor = None if "compressor" in own else options.pop("compressor", None)
     reweight = False if "reweight" in own else options.pop("reweight", False)
-    delta = READERS["delta"](str(options.pop("delta")), "delta") if "delta" in options else None
+    deltas = read_values("delta", cast(Range, options.pop("delta"))) if "delta" in options else []
     sizes = as_numbers(options.pop("buffer"), "buffer") if "buffer" in options and "buffer" not in own else ()
     buffers = {whole(int(size) if size % 1 == 0 else size, "buffer") for size in sizes}
 
@@ -381,7 +383,8 @@ def read_entry(spec: MethodSpec) -> Entry:
         compressor=cast("str | Compressor | None", wrap_compressor(compressor)),
         names_compressor=compressor is not None,
         lists={parameter: values for parameter, values in hyper.items() if len(values) > 1},
-        delta=delta,
+        delta=deltas[0] if len(deltas) == 1 else None,
+        deltas=tuple(deltas) if len(deltas) > 1 else (),
         buffers=tuple(sorted(buffers)),
         reweights=found(str(reweight).lower(), ("true", "false"), "value of reweight") == "true",
     )
@@ -444,7 +447,9 @@ def choose_compressor(entry: Entry, problem: Oracle) -> Messages | None:
         return None
     is_mask = "masked" in entry.operations
     given = entry.compressor or entry.method.compressor or (MASK if is_mask else CONTRACTIVE)
-    asked: dict = {"method": entry.method, "compressor": given, "delta": entry.delta}
-    read_delta(asked, None if shapes_of(problem) else problem.d)
+    asked: dict = {"method": entry.method, "compressor": given, "delta": entry.delta or max(entry.deltas, default=None)}
+    read_delta(asked, None if shapes_of(problem) or entry.deltas else problem.d)
+    if entry.deltas:  # it is a sparsifier, whose k the tuner chooses
+        asked["compressor"] = without_share(asked["compressor"])
     messages = Messages.of(asked["compressor"], problem.d, is_mask, shapes_of(problem))
-    return replace(messages, meant=entry.delta or messages.meant)
+    return replace(messages, meant=entry.delta or messages.meant, listed=entry.deltas)

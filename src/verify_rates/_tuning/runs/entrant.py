@@ -213,10 +213,10 @@ class Entrant:
         """Return all choices that runs have on this network."""
         settings = self.entry.settings
         if self.messages and self.messages.is_sparse:
-            if link.delta is None:  # the user has left it to the tuning
+            if link.delta is None and not self.messages.listed:  # the user has left it to the tuning
                 sparsity = self._useful_deltas
             else:
-                sparsity = delta_setting(self.messages.nearest_deltas(self.task.problem.d, [link.delta]))
+                sparsity = delta_setting(self.messages.nearest_deltas(self.task.problem.d, [link.delta or 1]))
             settings = (sparsity, *settings)
         if is_noisy(self.task.problem) and STOCHASTIC_OPERATIONS & self.entry.operations:
             settings = (*settings, batches_setting(self.plan.batches, self.task.full_pass))
