@@ -19,8 +19,8 @@ from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import clock_of_runs
 from verify_rates._guarantees import run_rate
 from verify_rates._guarantees.sweep import caption, setting_caveats, stated_values
+from verify_rates._guarantees.sweep.notes import ONLY_IN_DETAILS
 from verify_rates._guarantees.sweep.task import Task
-from verify_rates._guarantees.sweep.text import ONLY_IN_DETAILS
 from verify_rates._plots import comparison
 from verify_rates.cli import main
 from verify_rates.solvers.method import Method

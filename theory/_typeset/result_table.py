@@ -1,10 +1,11 @@
-"""A table of results that fits one column of a two-column paper, and needs no package.
+"""A table of results that fits one column of a two-column paper, or its page, and needs no package.
 
 Long names are broken into lines.  Columns that do not fit side by side go on in a further block below.
 """
 
 from __future__ import annotations
 
+import itertools
 import math
 import re
 import textwrap
@@ -19,8 +20,10 @@ from verify_rates.theory._typeset.text import Written, text_in_markdown
 
 # In points, for Computer Modern in the size \small, which is wider than the usual Times.
 LABEL_WIDTH, HEADER_WIDTH, GAP = 80, 40, 6
+WIDTHS = {"column": 230, "page": 480}  # ICML has 235 and 488
 NARROW_SIGN, USUAL_SIGN, WIDE_SIGN, WIDEST_SIGN = 3.3, 4.8, 7.3, 9.5
 MISSING = "--"
+RULE = r"\def\spanrule{\leaders\hrule height 2.6pt depth -2.3pt\hfill\kern0pt}"  # shows the columns of a group
 COMMENT_WIDTH = 100  # characters
 BOLD, SCRIPT = 1.1, 0.85  # relative widths
 
@@ -34,19 +37,36 @@ class Cell(NamedTuple):
 
 
 class Row(NamedTuple):
-    """Of the text between dollars in its label, only the ``formulas`` are set as such."""
+    """Of the text between dollars in its label, only the ``formulas`` are set as such.
+
+    A label is broken if it is wider than ``room``.  A row without cells is the title of those below it.
+    """
 
     label: str
     cells: Sequence[Cell]
     formulas: Collection[str] = ()
+    room: float = LABEL_WIDTH
+
+
+class Head(NamedTuple):
+    """A line of the header, with a name for each column.  Equal neighbours share theirs."""
+
+    title: str
+    names: Sequence[str]
 
 
 class Section(NamedTuple):
-    """Some rows under one header.  The header has the lines of each column of numbers."""
+    """Some rows under one header.  The header has the lines of each column of numbers, under any ``groups``."""
 
     title: str
     header: Sequence[Sequence[str]]
     rows: Sequence[Row]
+    groups: Sequence[Head] = ()
+
+    def list_spans(self, depth: int, shown: range) -> list[list[int]]:
+        """Return the columns that share each name of this line of the groups."""
+        above = self.groups[: depth + 1]
+        return [list(span) for _, span in itertools.groupby(shown, lambda index: [one.names[index] for one in above])]
 
 
 def format_entry(value: float, *, is_count: bool = False) -> str:
@@ -59,23 +79,25 @@ def format_entry(value: float, *, is_count: bool = False) -> str:
 
 
 def format_interval(low: str, high: str) -> str:
-    return f"over {low}" if high == MISSING else f"{low}--{high}"
+    return f"{low} or more" if high == MISSING else f"{low}--{high}"
 
 
-def typeset_table(sections: Sequence[Section]) -> Written:
-    """Return a bare ``tabular``, and the same as Markdown."""
-    columns = _columns_that_fit(sections)
+def typeset_table(sections: Sequence[Section], width: float = COLUMN_WIDTH) -> Written:
+    """Return a bare ``tabular`` of at most that many points, and the same as Markdown."""
+    columns = _columns_that_fit(sections, width)
     lines: list[str] = []
     for section in sections:
-        for start in range(0, len(section.header), columns):
-            lines += _typeset_block(section, slice(start, start + columns))
-    opening = rf"{{\small\setlength{{\tabcolsep}}{{{GAP / 2:g}pt}}\begin{{tabular}}{{@{{}}l{'r' * columns}@{{}}}}"
+        for shown in _fold(section, columns):
+            lines += _typeset_block(section, shown, columns)
+    rule = RULE if any(section.groups for section in sections) else ""
+    opening = rf"{{\small\setlength{{\tabcolsep}}{{{GAP / 2:g}pt}}{rule}\begin{{tabular}}{{@{{}}l{'r' * columns}@{{}}}}"
     latex = "\n".join([opening, *lines, r"\hline", r"\end{tabular}}"])
     return Written(latex, "\n\n".join(map(_as_markdown, sections)))
 
 
-def as_float(table: str, caption: Caption) -> str:
-    lines = [r"\begin{table}", rf"\caption{{{caption.latex()}}}", r"\centering", table.rstrip(), r"\end{table}"]
+def as_float(table: str, caption: Caption, width: str = "column") -> str:
+    name = "table*" if width == "page" else "table"
+    lines = [rf"\begin{{{name}}}", rf"\caption{{{caption.latex()}}}", r"\centering", table.rstrip(), rf"\end{{{name}}}"]
     return "\n".join(lines) + "\n"
 
 
@@ -115,11 +137,11 @@ def _break(text: str, room: float) -> list[str]:
 def _break_label(row: Row) -> list[str]:
     """A label with a formula is broken only at the spaces outside it."""
     if not any(formula in row.label for formula in row.formulas):
-        return _break(row.label, LABEL_WIDTH)
+        return _break(row.label, row.room)
     first, *words = escape_around(row.label, row.formulas, lambda text: text.replace(" ", "\0")).split("\0")
     lines = [first]
     for word in words:
-        if _width_of_line(longer := f"{lines[-1]} {word}", row) <= LABEL_WIDTH:
+        if _width_of_line(longer := f"{lines[-1]} {word}", row) <= row.room:
             lines[-1] = longer
         else:
             lines.append(word)
@@ -141,28 +163,65 @@ def _longest_word(text: str) -> float:
     return min(LABEL_WIDTH, max((_width(word.replace("\0", " ")) for word in _tie_words(text).split()), default=0))
 
 
-def _columns_that_fit(sections: Sequence[Section]) -> int:
-    rows = [row for section in sections for row in (Row(section.title, ()), *section.rows)]
-    room = COLUMN_WIDTH - max(_width_of_line(line, row) for row in rows for line in _break_label(row))
-    for columns in range(max(len(section.header) for section in sections), 1, -1):
-        widths = [0.0] * columns
-        for section in sections:
-            for index, header in enumerate(section.header):
-                cells = [row.cells[index] for row in section.rows]
-                own = [max(BOLD * _width(cell.text), SCRIPT * _width(cell.interval)) for cell in cells]
-                widths[index % columns] = max(widths[index % columns], *own, *map(_width, _break_header(header)))
-        if sum(widths) + GAP * columns <= room:
-            return columns
-    return 1
+def _fold(section: Section, columns: int) -> list[range]:
+    """Return the columns of each block.  A group stays together if it fits."""
+    pieces = [range(len(section.header))]
+    for depth in range(len(section.groups)):
+        if max(map(len, pieces)) > columns:
+            pieces = [range(span[0], span[-1] + 1) for span in section.list_spans(depth, range(len(section.header)))]
+    blocks: list[range] = []
+    for part in (piece[start : start + columns] for piece in pieces for start in range(0, len(piece), columns)):
+        if blocks and part.stop - blocks[-1].start <= columns:
+            part = range(blocks.pop().start, part.stop)
+        blocks.append(part)
+    return blocks
 
 
-def _typeset_block(section: Section, shown: slice) -> Iterator[str]:
-    header = [list(map(prose_in_latex, _break_header(lines))) for lines in section.header[shown]]
+def _list_widths(section: Section, shown: range) -> list[float]:
+    widths = {}
+    for index in shown:
+        cells = [row.cells[index] for row in section.rows if row.cells]
+        own = [max((BOLD if cell.is_bold else 1) * _width(cell.text), SCRIPT * _width(cell.interval)) for cell in cells]
+        widths[index] = GAP + max(*own, *map(_width, _break_header(section.header[index])))
+    for depth, head in enumerate(section.groups):
+        for span in section.list_spans(depth, shown):  # TeX widens the last column under a long name
+            widths[span[-1]] += max(0, GAP + _width(head.names[span[0]]) - sum(widths[index] for index in span))
+    return list(widths.values())
+
+
+def _columns_that_fit(sections: Sequence[Section], width: float) -> int:
+    """Among the numbers that need equally few blocks, the least one fills them most evenly."""
+    titles = [_title_row(one, head.title) for one in sections for head in (one, *one.groups)]
+    rows = [*titles, *(row for section in sections for row in section.rows)]
+    room = width - max(_width_of_line(line, row) for row in rows for line in _break_label(row))
+
+    def count_blocks(columns: int) -> float:
+        blocks = [_list_widths(section, shown) for section in sections for shown in _fold(section, columns)]
+        needed = sum(map(max, itertools.zip_longest(*blocks, fillvalue=0)))
+        return len(blocks) if needed <= room or columns == 1 else math.inf
+
+    return min(range(1, max(len(section.header) for section in sections) + 1), key=count_blocks)
+
+
+def _title_row(section: Section, title: str) -> Row:
+    return Row(title, (), room=section.rows[-1].room)
+
+
+def _typeset_block(section: Section, shown: range, columns: int) -> Iterator[str]:
     yield r"\hline"
-    yield from _typeset_row(Row(section.title, ()), header)
-    yield r"\hline"
-    for row in section.rows:
-        yield from _typeset_row(row, [_typeset_cell(cell) for cell in row.cells[shown]])
+    for depth, head in enumerate(section.groups):
+        names = [(len(span), prose_in_latex(head.names[span[0]])) for span in section.list_spans(depth, shown)]
+        spans = (rf"\multicolumn{{{count}}}{{c}}{{\spanrule\ {name} \spanrule}}" for count, name in names)
+        yield " & ".join([f"{{{prose_in_latex(head.title)}}}", *spans]) + r" \\"
+    header = [list(map(prose_in_latex, _break_header(section.header[index]))) for index in shown]
+    yield from _typeset_row(_title_row(section, section.title), header)
+    for number, row in enumerate(section.rows):
+        if not (number and row.cells):
+            yield r"\hline"
+        if row.cells:
+            yield from _typeset_row(row, [_typeset_cell(row.cells[index]) for index in shown])
+        else:
+            yield rf"\multicolumn{{{columns + 1}}}{{@{{}}l}}{{\emph{{{prose_in_latex(row.label)}}}}} \\"
 
 
 def _typeset_cell(cell: Cell) -> list[str]:
@@ -190,7 +249,10 @@ def _as_markdown(section: Section) -> str:
         label = escape_around(row.label.strip(), row.formulas, text_in_markdown)
         return label.replace(r"\|", r"\Vert ").replace("|", r"\vert ")  # a bar in a formula would end the cell
 
-    header = [text_in_markdown(text) for text in (section.title, *map(", ".join, section.header))]
-    rows = [[write_label(row), *map(write, row.cells)] for row in section.rows]
+    heads = [*section.groups, Head(section.title, list(map(", ".join, section.header)))]
+    columns = zip(*([head.title, *head.names] for head in heads), strict=True)
+    header = [text_in_markdown(", ".join(filter(None, names))) for names in columns]
+    empty = [""] * len(section.header)
+    rows = [[write_label(row), *(map(write, row.cells) if row.cells else empty)] for row in section.rows]
     rule = ["---", *["---:"] * len(section.header)]
     return "\n".join(f"| {' | '.join(row)} |" for row in (header, rule, *rows))

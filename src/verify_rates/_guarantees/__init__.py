@@ -6,6 +6,7 @@ _QUESTIONS = {"Experiment": "questions.ask"}
 _COVERED = {"Guarantee": "curves.run_covered"}
 _TIMES = {"Guarantee": "timing.times_to_target"}
 _EXPLANATIONS = {"Guarantee": "explanation.job.explain_setting", "Guarantees": "explanation.job.explain_sweep"}
+_SWEEPS = {"Guarantee": "sweep.recording.as_sweep"}
 _ROWS = {"Guarantees": "sweep.rows.rows_of"}
 _FILES = {"Guarantees": "sweep.rows.write_csv"}
 _DATA = {"Guarantees": "sweep.rows.data_of_settings"}

@@ -226,6 +226,40 @@ class Guarantee(Told):
         """The runs under the bound; ``x`` and ``network`` are those of :meth:`History.plot`."""
         return views.figure(self, path, x=x, network=network, style=style)
 
+    @cached_property
+    def _as_sweep(self) -> Guarantees:
+        return cast("Guarantees", views._derived("_guarantees", "_SWEEPS", self))
+
+    def plot_errors(
+        self,
+        path: str | Path | None = None,
+        *,
+        x: str | Sequence[str] | None = None,
+        bounds: bool = False,
+        xscale: str | None = None,
+        **style: Unpack[views._Style],
+    ) -> Figure:
+        """The error of the last iterate against a cost, as :meth:`Guarantees.plot_errors` draws it."""
+        return self._as_sweep.plot_errors(path, x=x, bounds=bounds, xscale=xscale, **style)
+
+    def latex(
+        self, *, labels: Sequence[str] | None = None, width: str = "column", intervals: bool | None = None
+    ) -> Latex:
+        """The table of :meth:`Guarantees.latex`, for this one setting."""
+        return self._as_sweep.latex(labels=labels, width=width, intervals=intervals)
+
+    def details(self) -> str:
+        """The answer with all its remarks: the costs, what was chosen, the time per step, and the theorems."""
+        return self._as_sweep.details()
+
+    def to_csv(self, path: str | Path) -> Path:
+        """Write the row of :meth:`to_frame`.  This needs no pandas."""
+        return self._as_sweep.to_csv(path)
+
+    def to_frame(self) -> DataFrame:
+        """The row that this setting would have in :meth:`Guarantees.to_frame`."""
+        return self._as_sweep.to_frame()
+
     def time_to(self, target: float | str | None = None, network: Mapping[str, object] | None = None) -> Times:
         """When the runs' mean and the bound fall to this fraction of the first error; inf if they do not.
 
@@ -363,16 +397,34 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         )
         return replace(self, _answers=answers, _shown=shown)
 
-    def plot(self, path: str | None = None, *, x: str | None = None, **style: Unpack[views._Style]) -> Figure:
-        """Draw the runs solid, and their bounds dashed.
+    def plot(
+        self,
+        path: str | None = None,
+        *,
+        x: str | None = None,
+        y: str | None = None,
+        hue: str | None = None,
+        style: str | None = None,
+        row: str | None = None,
+        col: str | None = None,
+        **look: Unpack[views._Style],
+    ) -> Figure:
+        """Draw the costs to the target against a varied quantity, or a map of who is first.
 
-        If ``x`` names a quantity that was varied, such as "latency", the figure has the times to the target, and its
-        runs are the tuned ones.  With "steps", "rounds", "bits" or "seconds", it has the errors of the untuned runs
-        under the bounds; ``plot_errors`` has the tuned ones.  For a loss or an accuracy with steps and no target, the
-        last values take the place of the times.
-        ``caption=False`` leaves the caption out, and so does a given ``ax``.
+        If ``x`` names a quantity that was varied, such as "latency", the figure has the costs of the tuned runs and
+        the proved ones.  ``y`` is "seconds", "rounds", "bits" or "steps", and by default the cost by which the table
+        ranks.  For a loss or an accuracy with steps and no target, the last values take the place of the costs.
+        If ``y`` names another varied quantity, the figure is a map with the first setting in each cell.
+
+        With "steps", "rounds", "bits" or "seconds" as ``x``, it has the errors of the untuned runs under the bounds;
+        ``plot_errors`` has the tuned ones.
+
+        Rivals get colours and line styles, and networks and tasks get panels.  ``hue``, ``style``, ``row`` and ``col``
+        name the varied quantity for such a role, as in seaborn.  ``caption=False`` leaves the caption out, and so does
+        a given ``ax``, which has all curves.
         """
-        return self._draw(lambda answers: views.figure(answers, path, x=x, style=style), path)
+        options: dict = {"x": x, "y": y, "roles": {"hue": hue, "style": style, "row": row, "col": col}}
+        return self._draw(lambda answers: views.figure(answers, path, style=look, **options), path)
 
     def plot_errors(
         self,
@@ -381,30 +433,49 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         x: str | Sequence[str] | None = None,
         bounds: bool = False,
         xscale: str | None = None,
-        **style: Unpack[views._Style],
+        hue: str | None = None,
+        style: str | None = None,
+        row: str | None = None,
+        col: str | None = None,
+        **look: Unpack[views._Style],
     ) -> Figure:
         """Draw the error of the tuned runs, with a panel for each task and measure, and the seeds' quartiles.
 
         ``x`` is "steps", "rounds", "bits", "seconds" or "epochs", or a list of them.  By default it is seconds on a
         network, and otherwise rounds and bits.  A setting whose learning rate you have given is drawn at that rate.
         ``bounds=True`` adds the proved bounds that are on the same error, and ``xscale`` is "linear" or "log".
+        ``hue``, ``style``, ``row`` and ``col`` are those of :meth:`plot`.
         """
-        options: dict = {"x": x, "bounds": bool(bounds), "xscale": xscale, "style": style}
+        roles = {"hue": hue, "style": style, "row": row, "col": col}
+        options: dict = {"x": x, "bounds": bool(bounds), "xscale": xscale, "roles": roles, "style": look}
         return self._draw(
             lambda answers: views._drawn_by("_ERRORS", answers._without_untuned_runs, path, **options), path
         )
 
-    def latex(self, *, labels: Sequence[str] | Mapping[str, str] | None = None) -> Latex:
-        """A bare table of the tuned and the proved costs, or of the last values.  It fits a column without packages."""
-        return cast("Latex", views._derived("_guarantees", "_TABLES", self._without_untuned_runs, labels))
+    def latex(
+        self,
+        *,
+        labels: Sequence[str] | Mapping[str, str] | None = None,
+        width: str = "column",
+        intervals: bool | None = None,
+    ) -> Latex:
+        """A bare table of the tuned and the proved costs, or of the last values.  It needs no packages.
+
+        ``width`` is "column" or "page", of a two-column paper.  ``intervals=True`` adds the 95 % intervals under the
+        numbers.  By default they are shown only if each rival has a single number.
+        """
+        answers = self._without_untuned_runs
+        return cast("Latex", views._derived("_guarantees", "_TABLES", answers, labels, width, intervals))
 
     def caption(
         self,
         x: str | Sequence[str] | None = None,
         *,
+        y: str | None = None,
         labels: Sequence[str] | Mapping[str, str] | None = None,
         of: str | None = None,
         bounds: bool = False,
+        intervals: bool | None = None,
         setup: bool = True,
     ) -> Caption:
         """The caption of an output with these options, as plain text whose ``latex()`` gives it as LaTeX.
@@ -416,9 +487,8 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         network then belong in the paper's text, for which ``of="setup"`` writes a paragraph.
         """
         answers = self if of == "plot" else self._without_untuned_runs
-        return cast(
-            "Caption", views._derived("_guarantees", "_CAPTIONS", answers, x, labels, of, bool(bounds), bool(setup))
-        )
+        options = x, y, labels, of, bool(bounds), bool(setup), intervals
+        return cast("Caption", views._derived("_guarantees", "_CAPTIONS", answers, *options))
 
     def details(self) -> str:
         """The answer with all its remarks: the intervals, what was chosen, the time per step, and the theorems."""

@@ -1,178 +1,143 @@
-"""The table of a sweep for a paper: a row for each rival, and a column for each network or each cost."""
+"""The table of a sweep for a paper: a line for each rival, under grouped heads for the tasks, networks and costs."""
 
 from __future__ import annotations
 
+import itertools
 import math
-from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple
+from collections.abc import Iterator, Sequence
 
-from verify_rates._experiment.costs import Cost
-from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.sweep import cells
+from verify_rates._guarantees.sweep.cells import Block
 from verify_rates._guarantees.sweep.changed_values import list_surprises_of_bound
+from verify_rates._guarantees.sweep.layout import Layout
 from verify_rates._guarantees.sweep.names import (
     Labels,
     format_last_value,
-    list_formulas,
     list_last_measures,
-    name_last_value,
-    name_place,
-    prose_names,
+    name_quantity,
+    scale_amounts,
 )
-from verify_rates._guarantees.sweep.overview import BIT_UNITS, count_thousands, scale_budget
-from verify_rates._guarantees.sweep.record import Record
+from verify_rates._guarantees.sweep.record import Quantities, Record, key_of, split
 from verify_rates._guarantees.sweep.recording import records_of
-from verify_rates._guarantees.sweep.remarks import name_of_rival
-from verify_rates._guarantees.sweep.standings import LAST, group_by_place, list_leaders, unit_of_budget, units_to_print
+from verify_rates._guarantees.sweep.standings import LAST, group_by_case, list_leaders, units_to_print
+from verify_rates.errors import found
 from verify_rates.theory._typeset.captions import equation
 from verify_rates.theory._typeset.result_table import (
     MISSING,
+    WIDTHS,
     Cell,
+    Head,
     Row,
     Section,
     format_entry,
-    format_interval,
     typeset_table,
 )
 from verify_rates.theory._typeset.text import Latex
 
-BOUNDS = ("proved", "claimed")
-INTERVAL = "interval"
+LABEL_ROOM = 130  # points; only a longer name is broken into lines
+Part = Sequence[Block]  # the blocks that stand side by side, such as the rounds and the bits of the runs
 
 
-class Column(NamedTuple):
-    """The rivals on one network, in one unit."""
-
-    race: Sequence[Record]
-    unit: str
-
-    @property
-    def thousands(self) -> int:
-        """The power of 1000 in which its bits are written."""
-        return count_thousands([(one.limit or one.cost).bits for one in self.race]) if self.unit == "bits" else 0
-
-    def write(self, cost: Cost) -> str:
-        return format_entry(cost.of(self.unit) / 1000**self.thousands, is_count=self.unit in ("rounds", "steps"))
-
-
-class Entry(NamedTuple):
-    """The cells of one rival, one for each column: those of its runs, and those of each kind of bound."""
-
-    label: str
-    runs: list[Cell]
-    bounds: dict[str, list[Cell]]
-
-
-def typeset_settings(answers: Guarantees, labels: Labels) -> Latex:
-    records = records_of(answers)
-    names, formulas = prose_names(records, labels), list_formulas(records, labels)
-    if records[0].leads_with_last:
-        sections = [_tabulate_last_values(records, measure, names) for measure in list_last_measures(records)]
-        sections += [_tabulate_budget(records, unit, names)] if (unit := unit_of_budget(records)) else []
+def typeset_settings(answers: Guarantees, labels: Labels, width: str, intervals: bool | None) -> Latex:
+    layout, points = Layout(records_of(answers), labels), WIDTHS[found(width, list(WIDTHS), "width")]
+    if layout.has_single_cost:
+        section = _side_by_side(layout, with_intervals=intervals is not False)
     else:
-        sections = list(_tabulate_costs(records, names))
-    with_formulas = [one._replace(rows=[row._replace(formulas=formulas) for row in one.rows]) for one in sections]
-    return Latex.of([typeset_table(with_formulas)])
+        section = _stacked(layout, with_intervals=bool(intervals))
+    return Latex.of([typeset_table([section], points)])
 
 
-def _tabulate_last_values(records: Sequence[Record], measure: str, names: Mapping[str, str]) -> Section:
-    recorded = [record for record in records if measure in record.last]
-    cells = {
-        record.setting.name: _cell_of_last_value(record, measure, race)
-        for race in group_by_place(recorded).values()
-        for record in race
-    }
-    return _by_place(name_last_value(measure, records), cells, records, names)
+def _list_parts(records: Sequence[Record]) -> list[Part]:
+    if records[0].leads_with_last:
+        measures = (cells.of_last_values(records, measure) for measure in list_last_measures(records))
+        return [[block] for block in (*measures, *cells.of_budget(records))]
+    units = units_to_print(records)
+    bounds = [block for unit in units for block in cells.of_comparable_bounds(records, unit)]
+    of_bounds = ([block for block in bounds if block.kind == kind] for kind in cells.BOUNDS)
+    return [[cells.of_runs(records, unit) for unit in units], *filter(None, of_bounds)]
 
 
-def _tabulate_budget(records: Sequence[Record], unit: str, names: Mapping[str, str]) -> Section:
-    name, costs = scale_budget(records, unit)
-    cells = {setting: Cell(format_entry(cost, is_count=unit == "rounds")) for setting, cost in costs.items()}
-    return _by_place(f"{name} spent", cells, records, names)
+def _side_by_side(layout: Layout, *, with_intervals: bool) -> Section:
+    columns: list[tuple[str, list[Cell]]] = []
+    for (block,) in _list_parts(layout.records):
+        own = list(_write_block(block, block, layout.records).values())
+        title = block.kind if block.kind in cells.BOUNDS else block.title
+        columns.append((title, [cell._replace(interval="") for cell in own]))
+        if with_intervals and any(cell.interval for cell in own):
+            columns.append(("interval", [Cell(cell.interval) for cell in own]))
+    rows = [
+        _make_row(layout, [record], layout.without(layout.cases), [own[index] for _, own in columns], is_proved=True)
+        for index, record in enumerate(layout.records)
+    ]
+    place = layout.name(layout.records[0], layout.cases) if layout.cases else ""
+    return Section(place, [[title] for title, _ in columns], rows)
 
 
-def _by_place(title: str, cells: Mapping[str, Cell], records: Sequence[Record], names: Mapping[str, str]) -> Section:
-    """Each task and network has a column.  The ``cells`` are given by the names of their settings."""
-    races = list(group_by_place([record for record in records if record.setting.name in cells]).values())
-    columns = [{name_of_rival(record): cells[record.setting.name] for record in race} for race in races]
-    rows = [Row(name, [column.get(typed, Cell("")) for column in columns]) for typed, name in names.items()]
-    header = [name_place(race[0], records) for race in races]
-    return Section(title, header, rows) if any(header) else Section("", [[title]], rows)
-
-
-def _cell_of_last_value(record: Record, measure: str, race: Sequence[Record]) -> Cell:
-    value = record.last[measure]
-    if math.isnan(value.mean):
-        return Cell(MISSING)
-    mean, low, high = (format_last_value(measure, one) for one in (value.mean, value.low, value.high))
-    is_bold = measure == record.last_measure and any(record is one for one in list_leaders(race, LAST))
-    return Cell(mean, format_interval(low, high) if value.has_interval else "", is_bold)
-
-
-def _tabulate_costs(records: Sequence[Record], names: Mapping[str, str]) -> Iterator[Section]:
-    by_task: dict[str, list[Column]] = {}
-    for race in group_by_place(records).values():
-        task = ", ".join(name_place(race[0], records, left_out=race[0].setting.of_network))
-        by_task.setdefault(task, []).extend(Column(race, unit) for unit in units_to_print(records))
-
-    is_tuned = any(record.was_tuned for record in records)
-    for task, columns in by_task.items():
-        header = [_name_column(column, records) for column in columns]
-        arrange = _side_by_side if len(columns) == 1 else _stacked
-        yield arrange(task, header, list(_make_entries(columns, names, is_tuned=is_tuned)))
-
-
-def _stacked(title: str, header: list[list[str]], entries: Sequence[Entry]) -> Section:
-    rows = []
-    for entry in entries:
-        rows.append(Row(entry.label, entry.runs))
-        rows += [Row(f" {kind}", cells) for kind, cells in entry.bounds.items()]  # the space indents a label
-    return Section(title, header, rows)
-
-
-def _side_by_side(title: str, header: list[list[str]], entries: Sequence[Entry]) -> Section:
-    """A single cost leaves room for its interval and its bounds in the same line."""
-    has_intervals = any(entry.runs[0].interval for entry in entries)
-    kinds = [kind for kind in BOUNDS if any(kind in entry.bounds for entry in entries)]
+def _stacked(layout: Layout, *, with_intervals: bool) -> Section:
+    """Each part has the same columns.  After an interrupt, some cells are missing."""
+    records, parts = layout.records, _list_parts(layout.records)
+    across = layout.without(layout.labelled_together, layout.cases)
+    down, places, leading = layout.without(across), layout.columns(across), parts[0]
+    heads = [_head_of(layout, name, [own[0] for own in places.values() for _ in leading]) for name in across]
+    if len(leading) > 1 or not heads:
+        heads.append(Head("", [block.title for _ in places for block in leading]))
 
     rows = []
-    for label, (cell,), bounds in entries:
-        cells = [cell._replace(interval=""), Cell(cell.interval)] if has_intervals else [cell]
-        cells += [bounds[kind][0] if kind in bounds else Cell("") for kind in kinds]
-        rows.append(Row(label, cells))
-
-    further = [INTERVAL, *kinds] if has_intervals else kinds
-    return Section(title, [*header, *([name] for name in further)], rows)
-
-
-def _name_column(column: Column, records: Sequence[Record]) -> list[str]:
-    network = name_place(column.race[0], records, left_out=column.race[0].setting.of_task)
-    if network and column.unit == "seconds":
-        return network
-    return [*network, BIT_UNITS[column.thousands] if column.unit == "bits" else column.unit]
-
-
-def _make_entries(columns: Sequence[Column], names: Mapping[str, str], *, is_tuned: bool) -> Iterator[Entry]:
-    for index, first in enumerate(columns[0].race):
-        cells = [_cell_of_runs(column.race[index], column, is_tuned=is_tuned) for column in columns]
-        is_mixed = any(record.measure != first.measure for record in columns[0].race)
-        label = names[name_of_rival(first)] + (f" ({name_error(first.measure)})" if is_mixed else "")
-        bounds = {}
-        for kind in BOUNDS:
-            cost = first.checked.costs.get(kind)
-            if cost and math.isfinite(cost.steps) and first.checked.measure == first.measure:
-                bounds[kind] = [Cell(one.write(one.race[index].checked.costs[kind])) for one in columns]
-        if bounds and (values := [equation(one, first.checked.values[one]) for one in list_surprises_of_bound(first)]):
-            label += f" ({'proved for ' if first.was_tuned else ''}{', '.join(values)})"
-        yield Entry(label, cells, bounds)
+    for part in parts:
+        by_unit = {block.unit: block for block in part}
+        pairs = [(part[0], part[0])] if len(leading) == 1 else [(by_unit.get(one.unit), one) for one in leading]
+        written = [_write_block(block, like, records) if block else {} for block, like in pairs]
+        if len(parts) > 1 or part[0].kind == LAST:
+            title = [part[0].title] if len(leading) == 1 else []
+            rows.append(Row(", ".join(title if part[0].kind in (LAST, cells.SPENT) else [*title, part[0].source]), ()))
+        for own in split(records, down).values():
+            names = {key_of(record, across): record.setting.name for record in own}
+            line = [texts.get(names.get(key, ""), Cell("")) for key, texts in itertools.product(places, written)]
+            line = line if with_intervals else [cell._replace(interval="") for cell in line]
+            rows.append(_make_row(layout, own, down, line, is_proved=part[0].kind == "proved"))
+    *groups, lowest = heads
+    return Section(lowest.title, [[name] for name in lowest.names], rows, groups)
 
 
-def _cell_of_runs(record: Record, column: Column, *, is_tuned: bool) -> Cell:
-    if record.was_tuned != is_tuned:  # the tuner could not take it
-        return Cell(MISSING)
-    if record.limit and math.isfinite(record.limit.of(column.unit)):
-        return Cell(f"over {column.write(record.limit)}")
-    timed = record.timed
-    interval = format_interval(column.write(timed.low), column.write(timed.high)) if timed.has_interval else ""
-    is_bold = is_tuned and any(record is one for one in list_leaders(*column))
-    return Cell(column.write(record.cost), interval, is_bold)
+def _head_of(layout: Layout, quantity: str, columns: Sequence[Record]) -> Head:
+    """A quantity and its unit are named once, before its values."""
+    title = name_quantity(quantity, columns[0])
+    names = [layout.name(record, (quantity,)) for record in columns]
+    if not all(name.startswith(f"{title} ") for name in names) or not (scaled := scale_amounts(quantity, columns)):
+        return Head("", names)
+    unit, numbers = scaled
+    return Head(f"{title} ({unit})", numbers)
+
+
+def _make_row(layout: Layout, own: Sequence[Record], down: Quantities, line: Sequence[Cell], *, is_proved: bool) -> Row:
+    label = layout.name(own[0], down) + layout.note_on_error(own)
+    if (is_proved or not own[0].was_tuned) and (values := ", ".join(dict.fromkeys(_list_values_of_bound(own)))):
+        is_beside_tuned = own[0].was_tuned and layout.has_single_cost
+        label += f" ({'proved for ' if is_beside_tuned else ''}{values})"
+    return Row(label, line, layout.formulas, LABEL_ROOM)
+
+
+def _list_values_of_bound(own: Sequence[Record]) -> Iterator[str]:
+    for record in (record for record in own if record.has_comparable_bound and not record.leads_with_last):
+        yield from (equation(name, record.checked.values[name]) for name in list_surprises_of_bound(record))
+
+
+def _write_block(block: Block, like: Block, records: Sequence[Record]) -> dict[str, Cell]:
+    """Its bits are written in the unit of the block that it is ``like``."""
+    scale, is_ranked = 1000**like.thousands, block.kind == cells.RUNS and records[0].tuned is not None
+    unit = LAST if block.kind == LAST and block.unit == records[0].last_measure else block.unit
+    races = group_by_case(records).values() if is_ranked or unit == LAST else ()
+    leaders = {record.setting.name for race in races for record in list_leaders(race, unit)}
+
+    def write(value: float) -> str:
+        if block.kind == LAST:
+            return format_last_value(block.unit, value)
+        return format_entry(value / scale, is_count=block.unit in ("rounds", "steps"))
+
+    written = {}
+    for record in records:
+        name, cell = record.setting.name, block.of(record)._replace(missing=MISSING)
+        interval = cell.write_interval(write, "--") if math.isfinite(cell.value) else ""
+        written[name] = Cell(cell.write(write), interval, name in leaders)
+    return written

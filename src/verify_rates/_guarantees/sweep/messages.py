@@ -7,6 +7,7 @@ import numpy as np
 from verify_rates._arguments.spellings import has_values, read_share, split_method
 from verify_rates._experiment.record import Experiment
 from verify_rates._guarantees.grid import Setting
+from verify_rates._pricing.messages import Messages
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.history import Setup
@@ -16,8 +17,11 @@ with later():
     from verify_rates.solvers.topologies import fixed_graphs
 
 
-def name_compressor(setup: Setup) -> str:
-    """Return its name as papers write it, such as "top-4" or "sign"; nothing if whole vectors are sent."""
+def name_compressor(setup: Setup, setting: Setting) -> str:
+    """Return its name as papers write it, such as "top-4" or "sign"; nothing if whole vectors are sent.
+
+    A share stays a share, as in "top-25 %", since a timed model has far more entries than the problem.
+    """
     compressor, d = setup.compressor, setup.problem.d
     if isinstance(compressor, Identity | None):
         return ""
@@ -26,13 +30,29 @@ def name_compressor(setup: Setup) -> str:
     if compressor.k == d:
         return ""
     kind = "top" if isinstance(compressor, TopK) else "unbiased rand" if compressor.scaled else "rand"
-    return f"{kind}-{compressor.k}"
+    share = _find_share(setting, d)
+    return f"{kind}-{100 * share:.3g} %" if share else f"{kind}-{compressor.k}"
 
 
-def describe_compressor(setup: Setup) -> str:
+def _find_share(setting: Setting, d: int) -> float | None:
+    typed = setting.experiment.compressor
+    return typed_delta(setting) or (Messages.of(typed, d).meant if isinstance(typed, str) else None)
+
+
+def find_shares(setup: Setup, setting: Setting) -> tuple[float, float] | None:
+    """Return the share of the entries that was asked of top-k or rand-k, and the one that it keeps."""
+    compressor, d = setup.compressor, setup.problem.d
+    if isinstance(compressor, TopK | RandK) and (share := _find_share(setting, d)):
+        return share, compressor.k / d
+    return None
+
+
+def describe_compressor(setup: Setup, setting: Setting) -> str:
     """Return it as a sentence has it, where only top-k and rand-k need no noun."""
-    name = name_compressor(setup)
-    return f"the compressor {name}" if name and not isinstance(setup.compressor, TopK | RandK) else name
+    name = name_compressor(setup, setting)
+    if not isinstance(setup.compressor, TopK | RandK):
+        return name and f"the compressor {name}"
+    return f"{name} (k = {setup.compressor.k})" if name.endswith("%") else name
 
 
 def name_graph(experiment: Experiment) -> str:

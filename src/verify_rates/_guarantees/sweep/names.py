@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
+import math
+import statistics
 from collections.abc import Callable, Collection, Mapping, Sequence
-
-import numpy as np
 
 from verify_rates._experiment.problem_changes import PREFIX
 from verify_rates._experiment.times import describe_target, format_target, name_error
 from verify_rates._experiment.varied_values import AMOUNTS, format_amount
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
+from verify_rates._pricing.number_formats import format_number
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import counted, either, join_with_and
-from verify_rates.errors import UsageError
 from verify_rates.solvers._losses import ACCURACY, rises
-from verify_rates.theory._typeset.captions import equation, label_as_prose
-from verify_rates.theory._typeset.label_formulas import find_formulas
+from verify_rates.theory._typeset.captions import equation
 
 Labels = Sequence[str] | Mapping[str, str] | None
 HELD_OUT = (ACCURACY, "held_out_loss")
@@ -86,21 +85,23 @@ def name_place(record: Record, records: Sequence[Record], left_out: Collection[s
     return [name_value(name, record, records) for name, _ in record.setting.place if name not in left_out]
 
 
-def name_curve(record: Record, records: Sequence[Record], along: str = "") -> str:
-    """Name a setting by all that varies, but for the quantity ``along`` which its curve runs."""
-    setting = record.setting
-    of_rival = [name for name in setting.labels if name not in dict(setting.place)]
-    if along in of_rival:
-        names = [name_value(name, record, records) for name in of_rival if name != along]
-    else:
-        names = [name_rivals(records)[name_of_rival(record)]] if of_rival else []
-    return ", ".join([*names, *name_place(record, records, left_out=[along])])
-
-
 def name_quantity(name: str, record: Record) -> str:
     """Name a varied quantity, as on an axis."""
     is_alpha = name in record.setting.of_task and name.removeprefix(PREFIX) == "alpha"
     return CONCENTRATION if is_alpha and record.task.split == "dirichlet" else name.replace(PREFIX, "the problem's ")
+
+
+def scale_amounts(name: str, records: Sequence[Record]) -> tuple[str, list[str]] | None:
+    """Return one unit for these values of a latency or the like, and their numbers in it; None if they have none."""
+    numbers = [number for one in records if (number := one.setting.number(name)) is not None]
+    if name not in AMOUNTS or name in records[0].setting.named or len(numbers) < len(records):
+        return None
+    middle = statistics.median_low(numbers) or max(numbers)
+    written, _, unit = format_amount(name, middle).partition(" ")
+    if not (unit and middle):
+        return None
+    size = 10 ** round(math.log10(middle / float(written)))
+    return unit, [format_number(number / size) for number in numbers]
 
 
 def name_value(name: str, record: Record, records: Sequence[Record]) -> str:
@@ -146,28 +147,3 @@ def _name_method(record: Record, alternatives: Sequence[Record]) -> str:
         return f"{record.title}, {_name_compressor(record)}"
     shared = shared_by_all([list_values(one) for one in namesakes])
     return ", ".join([record.title, *(value for value in list_values(record) if value not in shared)])
-
-
-def read_labels(names: Mapping[str, str], labels: Labels) -> dict[str, str]:
-    """Return the user's labels by the rivals' typed names.  A dict may have these, or the names in a paper."""
-    if labels is None:
-        return {}
-    if isinstance(labels, Mapping):
-        return {typed: str(labels[key]) for typed, name in names.items() for key in (name, typed) if key in labels}
-    listed = [labels] if isinstance(labels, str) or not np.iterable(labels) else list(labels)
-    if len(listed) > len(names):
-        raise UsageError(f"there are {len(listed)} labels, but {len(names)} series: {list(names.values())}.")
-    return {typed: str(label) for typed, label in zip(names, listed, strict=False)}
-
-
-def prose_names(records: Sequence[Record], labels: Labels) -> dict[str, str]:
-    """Return each rival's name in a caption or a table.  It is the user's label, if the labels tell all apart."""
-    names = name_rivals(records)
-    renamed = names | {key: label_as_prose(label) or names[key] for key, label in read_labels(names, labels).items()}
-    return renamed if len(set(renamed.values())) == len(names) else names
-
-
-def list_formulas(records: Sequence[Record], labels: Labels) -> list[str]:
-    """Return those of the user's labels.  Dollars in any other name are text."""
-    given = read_labels(name_rivals(records), labels).values()
-    return [formula for label in given for formula in find_formulas(label)]

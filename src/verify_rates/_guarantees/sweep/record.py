@@ -14,6 +14,8 @@ from verify_rates._guarantees.sweep.task import Task
 from verify_rates._guarantees.verdict import Verdict
 
 Values = Mapping[str, float | list[float]]
+Quantities = tuple[str, ...]  # some of those that a sweep varies
+Key = tuple[str, ...]  # their values, as they were typed
 LAST_ITERATE, MEAN, WEIGHTED_MEAN = "last iterate", "mean over the steps", "weighted mean over the steps"
 
 
@@ -127,6 +129,8 @@ class Record:
     ----------
     title, compressor, graph : the method, and what it communicates by, as a paper's sentence names them.
     compressor_name : as a legend or a column has it.
+    shares : of the entries: that which was asked of top-k or rand-k, and that which it keeps.
+    is_suspect : whether the runs have exceeded their bound, and fresh seeds have not decided.
     mixing : the weights and the spectral gap of a fixed graph.
     given : the hyper-parameters as the user has typed them.
     compared_measure : the error for which it is tuned, and which ``plot_errors`` draws.
@@ -146,6 +150,7 @@ class Record:
     title: str
     compressor: str
     compressor_name: str
+    shares: tuple[float, float] | None
     graph: str
     mixing: str
     given: Mapping[str, object]
@@ -154,6 +159,7 @@ class Record:
     model_size: str
     network: Sequence[str]
     verdict: Verdict
+    is_suspect: bool
     checked: Checked
     objective: Checked | None
     steps_to_test: float
@@ -211,6 +217,18 @@ class Record:
     def has_comparable_bound(self) -> bool:
         """Whether a time is proved for that error."""
         return self.checked.measure == self.measure and math.isfinite(self.checked.costs["proved"].steps)
+
+
+def key_of(record: Record, quantities: Quantities) -> Key:
+    return tuple(map(record.setting.typed, quantities))
+
+
+def split(records: Iterable[Record], quantities: Quantities) -> dict[Key, list[Record]]:
+    """Group the settings by their values of these quantities."""
+    groups: dict[Key, list[Record]] = {}
+    for record in records:
+        groups.setdefault(key_of(record, quantities), []).append(record)
+    return groups
 
 
 def count_last_seeds(records: Iterable[Record]) -> list[int]:

@@ -11,19 +11,33 @@ from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import follows_speeds, is_random, run, setup_of
 from verify_rates._guarantees.compared_errors import asks_for_last_value, choose_compared_errors
 from verify_rates._guarantees.given_rates import find_spread
+from verify_rates._guarantees.grid import Setting
+from verify_rates._guarantees.job import _gather, _with_own_values
 from verify_rates._guarantees.result import Guarantee, Guarantees
 from verify_rates._guarantees.sweep.changed_values import find_in_values_of_bound
 from verify_rates._guarantees.sweep.last_values import find_last_values
-from verify_rates._guarantees.sweep.messages import describe_compressor, describe_mixing, name_compressor, name_graph
+from verify_rates._guarantees.sweep.messages import (
+    describe_compressor,
+    describe_mixing,
+    find_shares,
+    name_compressor,
+    name_graph,
+)
 from verify_rates._guarantees.sweep.record import LAST_ITERATE, MEAN, WEIGHTED_MEAN, Checked, Record, Tuned
 from verify_rates._guarantees.sweep.setting_caveats import count_steps_to_test, find_caveats, with_caveats_of_race
 from verify_rates._guarantees.sweep.task import Task
 from verify_rates._guarantees.timing import Timing
+from verify_rates._guarantees.verdict import Verdict
 from verify_rates.solvers._engine.run_cache import keeping_runs
 from verify_rates.solvers._losses import rises
 from verify_rates.theory._notation.units import with_prefix
 
 AS_LONG_AS_THE_RUNS = ("simulated", "expected")  # the kinds of time that are known only up to their last step
+
+
+def as_sweep(answer: Guarantee) -> Guarantees:
+    """Return the sweep whose only setting this is.  The values that were chosen for it do not count as given."""
+    return _gather([Setting(_with_own_values(answer.experiment), {}, {})], {"": answer})
 
 
 def records_of(answers: Guarantees) -> list[Record]:
@@ -44,8 +58,9 @@ def _make_record(answers: Guarantees, name: str, compared_measure: str, *, leads
         setting=setting,
         task=replace(task, data=setting.typed("data")) if "data" in setting.named else task,
         title=setup.method.title or setup.method.name,
-        compressor=describe_compressor(setup),
-        compressor_name=name_compressor(setup),
+        compressor=describe_compressor(setup, setting),
+        compressor_name=name_compressor(setup, setting),
+        shares=find_shares(setup, setting),
         graph=name_graph(experiment),
         mixing=describe_mixing(setup),
         given=given,
@@ -54,6 +69,7 @@ def _make_record(answers: Guarantees, name: str, compared_measure: str, *, leads
         model_size=with_prefix(timing.clock.model_bytes, "B") if timing.clock else "",
         network=timing.clock.list_assumptions(setting.labels) if timing.clock else (),
         verdict=answer.verdict,
+        is_suspect=answer._finding.has_crossed and answer.verdict is Verdict.INCONCLUSIVE,
         checked=_record_checked_runs(timing, meter),
         objective=_record_objective(answer) if rises(timing.measure) else None,
         steps_to_test=count_steps_to_test(answer),

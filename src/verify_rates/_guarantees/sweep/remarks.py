@@ -1,46 +1,103 @@
-"""Say each remark once, with the names of the settings that it is about."""
+"""Say each remark once, with the names of the settings that it is about.
+
+Remarks that differ only in their numbers count as one, in which each number becomes a range.
+"""
 
 from __future__ import annotations
 
+import itertools
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import TypeVar
 
-from verify_rates._experiment.caveats import Kind
+from verify_rates._experiment.caveats import Caveat, Kind
 from verify_rates._guarantees.grid import short_name
-from verify_rates._guarantees.sweep.record import Record
-from verify_rates._support.lists import join_with_and
+from verify_rates._guarantees.sweep.record import Quantities, Record, split
+from verify_rates._support.lists import either, join_with_and
 
 Remark = TypeVar("Remark")
-Naming = Callable[[Record], str]
+Naming = Callable[[Record, Quantities], str]
+NUMBER = re.compile(r"(?<![\w.:=(/^-])(-?\d+(?:,\d{3})*(?:\.\d+)?(?:e[-+]\d+)?)(?![\w/]|\.\d)")  # in no name or formula
 
 
 def name_of_rival(record: Record) -> str:
     return record.setting.name_of_rival
 
 
-AS_TYPED: Sequence[Naming] = (
-    name_of_rival,
-    lambda record: " ".join(record.setting.labels[name] for name, _ in record.setting.place),
-    lambda record: short_name(record.setting.name_of_runs),
-    lambda record: short_name(record.setting.name),
-)
+def name_as_typed(record: Record, quantities: Quantities) -> str:
+    return short_name(" ".join(record.setting.labels[name] for name in quantities))
+
+
+def name_some(meant: Sequence[Record], records: Sequence[Record], naming: Naming = name_as_typed) -> str:
+    """Name these settings by the fewest quantities that pick them out; nothing if they are all.
+
+    So a remark that holds on all networks names no network.
+    """
+    names, varied = {one.setting.name for one in meant}, tuple(records[0].setting.labels)
+    if not (others := [one for one in records if one.setting.name not in names]):
+        return ""
+    options = (some for size in range(len(varied)) for some in itertools.combinations(varied, size + 1))
+    quantities = next(some for some in options if split(meant, some).keys().isdisjoint(split(others, some)))
+    if len(quantities) == 1 or len(split(meant, quantities)) == 1:
+        return _join_values([naming(own[0], quantities) for own in split(meant, quantities).values()], join_with_and)
+    by_rest: dict[str, list[str]] = {}
+    for own in split(meant, quantities[:1]).values():
+        rest = _join_values([naming(one, quantities[1:]) for one in own], either)
+        by_rest.setdefault(rest, []).append(naming(own[0], quantities[:1]))
+    return ", and ".join(f"{_join_values(first, join_with_and)} with {rest}" for rest, first in by_rest.items())
+
+
+def _join_values(names: Sequence[str], join: Callable[[Iterable[str]], str]) -> str:
+    """Write "H=1 and 4" for "H=1 and H=4", and "2 or 4 workers" likewise."""
+    first, *others = names = list(dict.fromkeys(names))
+    if all(re.fullmatch(r"\d+ workers", name) for name in names):
+        return f"{join(name.removesuffix(' workers') for name in names)} workers"
+    start = re.fullmatch(r"(\S+ ?= ?)[^ =]+", first)
+    return join([first, *(name.removeprefix(start[1]) if start else name for name in others)])
 
 
 def with_subjects(
-    records: Sequence[Record], remarks_of: Callable[[Record], Iterable[Remark]], namings: Sequence[Naming] = AS_TYPED
+    records: Sequence[Record], remarks_of: Callable[[Record], Iterable[Remark]], naming: Naming = name_as_typed
 ) -> Iterator[tuple[Remark, str]]:
-    """Yield each remark with its subject, which is empty if all settings have it.
-
-    The first of the ``namings`` that picks out exactly these settings is taken.  So a remark that holds on all networks
-    names no network.
-    """
+    """Yield each remark with its subject, which is empty if all settings have it."""
     remarks = [list(remarks_of(record)) for record in records]
     for remark in dict.fromkeys(one for own in remarks for one in own):
         meant = [record for record, own in zip(records, remarks, strict=True) if remark in own]
-        others = [record for record, own in zip(records, remarks, strict=True) if remark not in own]
-        naming = next((one for one in namings if set(map(one, meant)).isdisjoint(map(one, others))), namings[-1])
-        yield remark, join_with_and(dict.fromkeys(map(naming, meant))) if others else ""
+        yield remark, name_some(meant, records, naming)
+
+
+def merge_numbers(texts: Iterable[str]) -> dict[str, str]:
+    """Return for each text the one that stands for all of its kind.
+
+    >>> merge_numbers(["cut at 1,200 steps", "cut at 80 steps", "top-2 fails"])["cut at 80 steps"]
+    'cut at 80 to 1,200 steps'
+    """
+    kinds: dict[tuple[str, ...], list[str]] = {}
+    for text in dict.fromkeys(texts):
+        kinds.setdefault(tuple(NUMBER.split(text)[::2]), []).append(text)
+    merged = {}
+    for words, own in kinds.items():
+        columns = zip(*map(NUMBER.findall, own), strict=True)
+        ends = [sorted(numbers, key=lambda number: float(number.replace(",", ""))) for numbers in columns]
+        ranges = [" to ".join(dict.fromkeys([numbers[0], numbers[-1]])) for numbers in ends]
+        has_range = " to " in words  # "1 to 2 to 5" would say nothing
+        text = "".join(itertools.chain(*zip(words, [*ranges, ""], strict=True)))
+        merged |= {one: one if has_range else text for one in own}
+    return merged
+
+
+def merge_caveats(
+    records: Sequence[Record], caveats_of: Callable[[Record], Iterable[Caveat]]
+) -> dict[str, list[Caveat]]:
+    """Return the caveats of each setting, with one wording for all that differ only in their numbers."""
+    own = {record.setting.name: list(caveats_of(record)) for record in records}
+    merged = merge_numbers(f"{one.fact}\0{one.advice}" for caveats in own.values() for one in caveats)
+
+    def reword(caveat: Caveat) -> Caveat:
+        fact, advice = merged[f"{caveat.fact}\0{caveat.advice}"].split("\0")
+        return Caveat(caveat.kind, fact, advice, caveat.is_warning)
+
+    return {name: list(map(reword, caveats)) for name, caveats in own.items()}
 
 
 def as_sentence(clause: str) -> str:

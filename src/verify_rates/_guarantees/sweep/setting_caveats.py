@@ -192,7 +192,8 @@ def _find_in_seconds(timing: Timing, setting: Setting, tuned: Tuned | None) -> I
     longest = max(timing.longest, tuned.cost.steps if tuned and math.isfinite(tuned.cost.steps) else 0)
     warnings = list(timing.clock.warnings(longest))
     for sentence in timing.clock.remarks(longest):
-        yield _from_sentence(Kind.SECONDS, sentence, advice_after=". ", is_warning=sentence in warnings)
+        advice_after = ", unless " if ", unless " in sentence.partition(". ")[0] else ". "
+        yield _from_sentence(Kind.SECONDS, sentence, advice_after=advice_after, is_warning=sentence in warnings)
 
 
 def _from_sentence(kind: Kind, sentence: str, *, advice_after: str, is_warning: bool = False) -> Caveat:

@@ -4,14 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from verify_rates._guarantees.sweep.changed_values import list_replaced_defaults, list_surprises_of_tuning
+import numpy as np
+
+from verify_rates._guarantees.sweep.changed_values import (
+    list_replaced_defaults,
+    list_surprises_of_bound,
+    list_surprises_of_tuning,
+    with_title,
+)
+from verify_rates._guarantees.sweep.layout import Layout
 from verify_rates._guarantees.sweep.names import name_place
-from verify_rates._guarantees.sweep.record import Record, Values
+from verify_rates._guarantees.sweep.record import Record, Values, split
 from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
 from verify_rates._guarantees.sweep.task import list_shared_details
+from verify_rates._pricing.number_formats import format_range
 from verify_rates._support.lists import join_with_and
 from verify_rates.solvers._hyper.open_values import follows_sample, title_of
-from verify_rates.theory._typeset.captions import equation
+from verify_rates.theory._typeset.captions import equation, format_value, with_symbols
 
 
 def state_values(records: Sequence[Record], names: Mapping[str, str], *, with_bounds: bool) -> Iterator[str]:
@@ -54,12 +63,26 @@ def state_values(records: Sequence[Record], names: Mapping[str, str], *, with_bo
             yield f"{name} {clause}."
 
 
-def state_surprising_values(records: Sequence[Record], names: Mapping[str, str]) -> Iterator[str]:
-    """A short caption has only the tuned values that change the method."""
-    for typed, name in names.items():
-        own = [record for record in records if name_of_rival(record) == typed]
-        if values := _by_task(own, records, lambda one: _write_tuned_values(one, list_surprises_of_tuning(one))):
-            yield f"{name} uses the tuned {values}."
+def state_surprising_values(layout: Layout, *, with_bounds: bool) -> Iterator[str]:
+    """A short caption has only the values that change a method, as one range over all its settings."""
+    of_method = ("method",) if "method" in layout.varied else ()
+    for own in split(layout.records, of_method).values():
+        subject, method, tuned = layout.name(own[0], of_method), own[0].setting.experiment._method, []
+        for name in dict.fromkeys(name for record in own for name in list_surprises_of_tuning(record)):
+            values = [one.tuned.values for one in own if one.tuned and name in one.tuned.chosen]
+            tuned.append(f"{title_of(method, name)} ({_write_range(values, name)})")
+        clauses = [f"the {join_with_and(tuned)} {'is' if len(tuned) == 1 else 'are'} tuned"] if tuned else []
+        bounded = [one for one in own if one.checked.has_bound and (with_bounds or not one.was_tuned)]
+        if names := dict.fromkeys(name for record in bounded for name in list_surprises_of_bound(record)):
+            values = [one.checked.values for one in bounded]
+            listed = join_with_and(f"{with_title(method, name)} = {_write_range(values, name)}" for name in names)
+            clauses.append(f"the {'' if own[0].was_tuned else 'runs and the '}bounds have {with_symbols(listed)}")
+        if clauses:
+            yield f"For {subject}, {'; '.join(clauses)}."
+
+
+def _write_range(settings: Sequence[Values], name: str) -> str:
+    return format_range([float(value) for one in settings for value in np.ravel(one[name])], format_value)
 
 
 def _by_task(own: Sequence[Record], records: Sequence[Record], parts_of: Callable[[Record], list[str]]) -> str:
@@ -91,12 +114,8 @@ def _list_fixed_values(record: Record) -> Iterator[str]:
 
 
 def _list_tuned_values(record: Record) -> list[str]:
-    return _write_tuned_values(record, record.tuned.chosen if record.tuned else ())
-
-
-def _write_tuned_values(record: Record, names: Sequence[str]) -> list[str]:
     phrases = []
-    for name in names:
+    for name in record.tuned.chosen if record.tuned else ():
         title, value = title_of(record.setting.experiment._method, name), equation(name, _values_of_runs(record)[name])
         phrases.append(value if title == name else f"{title} {value}")
     return phrases

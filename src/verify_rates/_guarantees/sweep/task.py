@@ -193,9 +193,14 @@ def describe_data(tasks: Sequence[Task]) -> str:
     return "; ".join(phrases)
 
 
-def describe_data_and_split(tasks: Sequence[Task]) -> str:
-    """Add the parameter of the split, unless it varies.  A caption has it among its details instead."""
+def describe_data_and_split(tasks: Sequence[Task], *, is_brief: bool = False) -> str:
+    """Add the parameter of the split, unless it varies.  A caption has it among its details instead.
+
+    A brief one leaves out the splits if they vary, since the table then names them.
+    """
     (value, *others), data = {task.value_of_split for task in tasks}, describe_data(tasks)
+    if is_brief and len({task.split for task in tasks}) > 1 and all(task.split in SPLITS for task in tasks):
+        data = data.replace(_describe_splits(tasks), "split among")
     return f"{data}, with {value}" if data and value and not others else data
 
 

@@ -1,18 +1,19 @@
-"""Say in one headline whose tuned runs win where, and for the details whether the proofs agree."""
+"""Say in one headline whose tuned runs win where and what they gain, and for the details whether the proofs agree."""
 
 from __future__ import annotations
 
-import itertools
 import math
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple, TypeVar
 
 from verify_rates._experiment.caveats import Kind
 from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.grid import Place, short_name
+from verify_rates._guarantees.sweep.gains import Races, describe_gains
 from verify_rates._guarantees.sweep.names import format_last_value
-from verify_rates._guarantees.sweep.record import Record, has_only_given_rates
+from verify_rates._guarantees.sweep.places import in_order, is_box, name_places
+from verify_rates._guarantees.sweep.record import Record, has_only_given_rates, split
 from verify_rates._guarantees.sweep.standings import (
     LAST,
     Rank,
@@ -35,7 +36,6 @@ NO_RANKING = "The learning rates are not tuned by runs, so this is no ranking."
 BY_DEFAULTS = "Untuned defaults can change this order. Give their values, or vary them too."
 MOST_NAMED = 3  # in one clause
 Value = TypeVar("Value")
-Races = Mapping[Place, Sequence[Record]]
 Result = Mapping[str, Standing]  # of one race in one unit, by the rivals' names
 
 
@@ -57,7 +57,7 @@ def describe_winners(records: Sequence[Record]) -> list[str]:
     if not any(record.was_tuned or record.leads_with_last for record in records):
         return [NO_RANKING]
 
-    sentences, places = [], _in_order(groups)
+    sentences, places = [], in_order(groups)
     races, units = find_races(records), units_to_print(records)
     if clauses := _on_last_values(races, places) if LAST in units else _on_runs(races, places, units):
         is_tuned = any(record.was_tuned for record in records) and not has_only_given_rates(records)
@@ -65,7 +65,7 @@ def describe_winners(records: Sequence[Record]) -> list[str]:
         sentences.append(f"{opening}, {'; '.join(clauses)}.")
     unranked = {place: reason for place, race in groups.items() if (reason := why_no_winner(race))}
     for reason, where in _places_by_value(unranked).items():
-        sentences.append(f"No winner is named{_where(where, places)}, since {reason}.")
+        sentences.append(f"No winner is named{name_places(where, places)}, since {reason}.")
     return sentences
 
 
@@ -78,7 +78,7 @@ def _on_runs(races: Races, places: Sequence[Place], units: Sequence[str]) -> lis
     """The first unit leads.  The bits get a clause only if they have another winner."""
     results = {unit: _find_results(races, unit) for unit in units[:2]}
     leading = units[0]
-    clauses = list(_on_wins(results[leading], places, leading)) or list(_on_draws(results[leading], places, leading))
+    clauses = _on_gains(races, results[leading], places, leading) or list(_on_draws(results[leading], places, leading))
     for unit in units[1:2]:
         winners = _find_winners(results[leading])
         others = {place: name for place, name in _find_winners(results[unit]).items() if name != winners.get(place)}
@@ -86,12 +86,34 @@ def _on_runs(races: Races, places: Sequence[Place], units: Sequence[str]) -> lis
     return clauses
 
 
+def _on_gains(races: Races, results: Mapping[Place, Result], places: Sequence[Place], unit: str) -> list[str]:
+    """The winners tell all about one quantity.  Several quantities, and ties among the leaders, need their gains."""
+    records = [record for race in races.values() for record in race]
+    if not records:
+        return []
+    varied = [name for name in records[0].setting.labels if name not in dict(case_of(records[0]))]
+    varied = [name for name in varied if len(split(records, (name,))) > 1]
+    won = _places_by_value(_find_winners(results)).values()
+    wins = list(_on_wins(results, places, unit)) if all(map(is_box, won)) else []
+    has_all_winners = bool(wins) and sum(map(len, won)) == len(races)
+    by_quantity = {name: list(describe_gains(races, places, name, unit)) for name in varied}
+    gains = [clause for clauses in by_quantity.values() for clause in clauses]
+    if len(varied) > 1 and gains:
+        idle = [f"the choice of {name} gains nothing clear" for name, own in by_quantity.items() if not own]
+        return [*(wins if has_all_winners and len(wins) == 1 else []), *gains, *idle]
+    if all(len(race) == 2 for race in races.values()):
+        return wins or gains
+    if varied == ["method"]:  # its first value need not be a baseline
+        return wins if has_all_winners or len(places) == 1 else gains
+    return gains
+
+
 def _on_last_values(races: Races, places: Sequence[Place]) -> list[str]:
     results, clauses = _find_results(races, LAST), []
     for name, where in _places_by_value(_find_winners(results)).items():
         winners = [record for place in where for record in races[place] if name_in_race(record) == name]
         measures = dict.fromkeys(record.last_measure for record in winners)
-        best = f"{name} ends with the best {either(map(name_error, measures))}{_where(where, places)}"
+        best = f"{name} ends with the best {either(map(name_error, measures))}{name_places(where, places)}"
         if len(measures) == 1:
             measure, means = winners[0].last_measure, [one.last[one.last_measure].mean for one in winners]
             best += f": {format_range(means, partial(format_last_value, measure))}{' %' if rises(measure) else ''}"
@@ -119,7 +141,7 @@ def _on_wins(results: Mapping[Place, Result], places: Sequence[Place], unit: str
             gain += " than the next" if any(len(results[place]) > 2 for place in where) else ""
         else:
             gain = "is the fastest" if unit == "seconds" else f"needs the fewest {unit}"
-        yield f"{name} {gain}{_where(where, places)}"
+        yield f"{name} {gain}{name_places(where, places)}"
 
 
 def _lead(result: Result) -> float:
@@ -133,7 +155,7 @@ def _on_draws(results: Mapping[Place, Result], places: Sequence[Place], unit: st
     in_unit = "" if unit in ("seconds", LAST) else f" in {unit}"
     if outcomes:
         outcome = outcomes.pop() if len(outcomes) == 1 else "no setting is clearly first"
-        yield f"{outcome}{in_unit}{_where(results, places)}"
+        yield f"{outcome}{in_unit}{name_places(results, places)}"
     if len(places) == len(results) == 1:
         (result,) = results.values()
         behind = {name: one.ratio for name, one in result.items() if one.rank is Rank.BEHIND and one.ratio < math.inf}
@@ -177,7 +199,7 @@ def compare_with_proofs(records: Sequence[Record]) -> Iterator[str]:
     are_valid = all(record.checked.has_proofs and record.verdict is not Verdict.CONTRADICTED for record in records)
     if records[0].leads_with_last or not are_valid:
         return
-    races, places, unit = find_races(records), _in_order(group_by_case(records)), units_to_print(records)[0]
+    races, places, unit = find_races(records), in_order(group_by_case(records)), units_to_print(records)[0]
     favoured, is_same, best_bounds, too_close, is_partial = {}, {}, {}, [], False
     for place, race in races.items():
         rivals = _list_bounded(race, unit)
@@ -202,7 +224,7 @@ def compare_with_proofs(records: Sequence[Record]) -> Iterator[str]:
     if favoured:
         yield f"{subject} disagree, and favour {_name_with_places(favoured, places)}."
     elif too_close:
-        where = _where(too_close, places)
+        where = name_places(too_close, places)
         yield f"{subject} are too close to give an order{where}, since their learning rates lie on a coarse grid."
     elif not all(is_same.values()):
         best = _name_with_places(best_bounds, places)
@@ -215,31 +237,8 @@ def compare_with_proofs(records: Sequence[Record]) -> Iterator[str]:
 
 
 def _name_with_places(names: Mapping[Place, str], places: Sequence[Place]) -> str:
-    return " and ".join(f"{name}{_where(where, places)}" for name, where in _places_by_value(names).items())
+    return " and ".join(f"{name}{name_places(where, places)}" for name, where in _places_by_value(names).items())
 
 
 def _places_by_value(values: Mapping[Place, Value]) -> dict[Value, list[Place]]:
     return {value: [place for place in values if values[place] == value] for value in values.values()}
-
-
-def _in_order(groups: Mapping[Place, Sequence[Record]]) -> list[Place]:
-    """Sort the places by their numbers, so that a range of them means what it says."""
-
-    def numbers(place: Place) -> list[float]:
-        return [groups[place][0].setting.number(name) or 0 for name, _ in place]
-
-    return sorted(groups, key=numbers)
-
-
-def _where(some: Collection[Place], places: Sequence[Place]) -> str:
-    """Name some of the places, as " at latency=10ms to 1s".  Those that form no range are only counted."""
-    if len(some) == len(places):
-        return ""
-    spans = []
-    for (fixed, is_meant), stretch in itertools.groupby(places, lambda place: (place[:-1], place in some)):
-        if is_meant:
-            values = [place[-1][1] for place in stretch]
-            is_range = len(values) > 2 and all(value[0].isdigit() for value in values)
-            span = f"{values[0]} to {values[-1]}" if is_range else join_with_and(values)
-            spans.append(" ".join(f"{name}={value}" for name, value in (*fixed, (places[0][-1][0], span))))
-    return f" at {spans[0]}" if len(spans) == 1 else f" in {len(some)} of {len(places)} cases"

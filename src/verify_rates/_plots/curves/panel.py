@@ -20,6 +20,7 @@ MARKERS_OF_A_CURVE = 5
 LONG_NUMBER = 1e4  # larger ticks get a prefix, as in 20k
 PAST_TARGET = 3  # a linear axis ends at this multiple of what the slowest method needs for the target
 PAST_USUAL_END = 2  # if some miss the target, a linear axis ends at this multiple of the median curve's end
+ROOM_FOR_RING = 1.1  # it ends no sooner than at this multiple of the last cost to the target
 STRETCHES = 60  # of an axis; a smoothed curve has one point in each
 BAND_ALPHA = 0.15  # several bands may lie over each other
 LEAST_SHARE = 1 / 20  # of a linear axis; a shorter curve is about as long as its markers are wide
@@ -55,11 +56,11 @@ def draw_curves(
     *,
     scale: str | None = None,
     smooth: bool = False,
-    looks: Sequence[int] | None = None,
+    looks: Sequence[dict] | None = None,
 ) -> list[Line2D]:
     """Return a line for each curve.  Unless it is given, the ``scale`` of the costs follows from their lengths.
 
-    ``looks`` has the number of each curve's colour, dashes and marker.  By default they go in order.
+    ``looks`` has each curve's colour, dashes and marker.  By default they go in order.
     The scale "symlog" is logarithmic from the first cost on, and also shows the curves' common start at 0.
     """
     scale = scale or ("log" if needs_log_axis(curves) else "linear")
@@ -68,15 +69,15 @@ def draw_curves(
 
     lines = []
     for number, curve in enumerate(curves):
-        look = looks[number] if looks else number
+        look = looks[number] if looks else {"color": COLOURS[number], "ls": DASHES[number], "marker": MARKERS[number]}
         rows = np.array([curve.cost, curve.mean, curve.low, curve.high])
         rows = rows[:, curve.cost > 0] if scale == "log" else rows
         is_random = (curve.high > curve.low).any()
         cost, mean, low, high = _smoothed(rows, (left, right), scale) if smooth and is_random else rows
-        (line,) = axes.plot(cost, mean, linestyle=DASHES[look], color=COLOURS[look], marker=MARKERS[look])
+        (line,) = axes.plot(cost, mean, **look)
         line.set_markevery(_marked_points(cost[cost <= min(right, curve.end)], scale, (number + 0.5) / len(curves)))
         if is_random:
-            axes.fill_between(cost, low, high, color=COLOURS[look], alpha=BAND_ALPHA, linewidth=0)
+            axes.fill_between(cost, low, high, color=line.get_color(), alpha=BAND_ALPHA, linewidth=0)
         lines.append(line)
     if target is not None:
         axes.axhline(target, color=GREY, linewidth=0.6, zorder=1)
@@ -104,7 +105,7 @@ def _linear_end(curves: Sequence[Curve]) -> float:
     if np.isfinite(arrivals).all():
         return float(min(PAST_TARGET * arrivals.max() or np.inf, ends[-1]))
     usual = ends[(len(ends) - 1) // 2]
-    return float(min(ends[-1], max([PAST_USUAL_END * usual, *arrivals[np.isfinite(arrivals)]])))
+    return float(min(ends[-1], max([PAST_USUAL_END * usual, *ROOM_FOR_RING * arrivals[np.isfinite(arrivals)]])))
 
 
 def _smoothed(curves: np.ndarray, ends: tuple[float, float], scale: str) -> np.ndarray:

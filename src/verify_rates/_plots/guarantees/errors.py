@@ -6,33 +6,41 @@ import itertools
 import math
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import nullcontext
-from dataclasses import replace
 from pathlib import Path
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 import numpy as np
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
 from matplotlib.lines import Line2D
-from matplotlib.ticker import PercentFormatter
 
 from verify_rates._experiment.costs import UNITS, Meter
 from verify_rates._experiment.runs import clock_of_runs, setup_of
 from verify_rates._experiment.times import first_error, steps_per_round, value_at_target
-from verify_rates._guarantees.grid import Setting
 from verify_rates._guarantees.result import Guarantee, Guarantees
-from verify_rates._guarantees.sweep.axes import Units, read_units
+from verify_rates._guarantees.sweep.axes import Units, list_idle, read_units
 from verify_rates._guarantees.sweep.caption import COSTS, caption_of_errors
 from verify_rates._guarantees.sweep.error_runs import Drawn, choose_drawn, find_arrival, make_runs
-from verify_rates._guarantees.sweep.names import name_measure, name_place, name_rivals, read_labels
+from verify_rates._guarantees.sweep.layout import MOST_CURVES, Layout, Roles, read_roles
+from verify_rates._guarantees.sweep.names import name_measure
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.recording import records_of
-from verify_rates._guarantees.sweep.remarks import name_of_rival
 from verify_rates._guarantees.sweep.rows import as_plain_rows
 from verify_rates._plots import canvas, venue_styles
-from verify_rates._plots.curves.colours import COLOURS, GREY
-from verify_rates._plots.curves.panel import HIGHEST, Curve, draw_curves, label_target, needs_log_axis, scale_costs
-from verify_rates._plots.guarantees.looks import number_rivals
+from verify_rates._plots.curves.colours import GREY
+from verify_rates._plots.curves.panel import (
+    DASHES,
+    HIGHEST,
+    MARKERS,
+    Curve,
+    draw_curves,
+    label_target,
+    needs_log_axis,
+    scale_costs,
+)
+from verify_rates._plots.curves.ticks import as_percent, set_log_ticks
+from verify_rates._plots.guarantees.looks import KEY_GREY, Looks, draw_legend
+from verify_rates._plots.guarantees.panels import Grid, arrange
 from verify_rates._plots.history import QUANTITIES, check_format
 from verify_rates._support.plain_data import no_formula
 from verify_rates._support.progress import shown, stage
@@ -41,13 +49,14 @@ from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.run_cache import keeping_runs
 from verify_rates.solvers._losses import LOSSES, rises
 
-PAGE_WIDTH, COLUMN_WIDTH, ROW_HEIGHT, LEGEND_HEIGHT = 5.5, 3.4, 1.8, 0.4  # inches
-MOST_ACROSS, MOST_PANELS = 4, 24
+ONE_PANEL = (3.4, 2.2)  # inches
+MANY_PANELS = 6
+SPIKE = 1.5  # a mean that rises by this factor from one record to the next
 BELOW_TARGET = 100  # unless the user has given their steps, runs are drawn down to the target over this factor
 ROUNDING_LEVEL, SOLVED = 1e-26, 1e-12  # of the initial error; if a run falls to the first, a panel ends at the second
 POINTS_OF_A_BOUND = 200
 QUARTILES = (0.25, 0.75)
-RING_AREA = 45  # square points
+RING_SIZE = 1.6  # relative to a marker
 
 
 class _Series(NamedTuple):
@@ -64,6 +73,10 @@ class _Series(NamedTuple):
         return Meter(self.runs, clock_of_runs(self.bounded.history)).convert(steps, unit)
 
     @property
+    def further_measure(self) -> str:
+        return self.drawn.measure if self.measure_number else ""
+
+    @property
     def first_error(self) -> float:
         return first_error(self.runs, self.drawn.measure)
 
@@ -72,96 +85,72 @@ class _Series(NamedTuple):
         return find_arrival(self.record, self.drawn)
 
 
-class _Panel(NamedTuple):
-    unit: str
-    title: str
-    rivals: Sequence[_Series]
-    looks: Sequence[int]
-
-
-def choose_units(x: Units, settings: Collection[Setting]) -> list[str]:
-    """Return the axes, and refuse a figure with too many curves or panels."""
-    first = next(iter(settings))
-    units, settings = read_units(x, first), _as_drawn(settings)
-    if (curves := _count_curves(settings)) > len(COLOURS):
-        advice = "vary fewer values, or leave the figure out"
-        raise UsageError(f"a panel of errors has up to {len(COLOURS)} curves, not {curves}; {advice}.")
-    if (panels := len({_key_of_panel(one, unit) for unit in units for one in settings})) > MOST_PANELS:
-        raise UsageError(f"a figure has up to {MOST_PANELS} panels, not {panels}; draw against rounds, or vary less.")
-    return units
-
-
-def _count_curves(settings: Collection[Setting]) -> int:
-    return len({one.name_of_rival for one in settings})
-
-
-def _as_drawn(settings: Collection[Setting]) -> list[Setting]:
-    """If one panel cannot hold all methods on all graphs, each graph gets its own."""
-    is_crowded = _count_curves(settings) > len(COLOURS)
-    return [one.on_own_graph() if is_crowded else one for one in settings]
-
-
-def _idle_quantities(setting: Setting, unit: str) -> set[str]:
-    """Name the varied parts of the network that do not change this cost."""
-    changes_bits = {"network", "size", "value_bits", "collective"} if unit == "bits" else set()
-    return set() if unit == "seconds" else setting.of_costs - changes_bits
-
-
-def _key_of_panel(setting: Setting, unit: str) -> tuple[object, ...]:
-    return unit, *(pair for pair in setting.place if pair[0] not in _idle_quantities(setting, unit))
-
-
 @shown("guarantee")
 def errors_figure(
-    answers: Guarantees, path: str | Path | None, *, x: Units, bounds: bool = False, xscale: str | None = None
+    answers: Guarantees,
+    path: str | Path | None,
+    *,
+    x: Units,
+    bounds: bool = False,
+    xscale: str | None = None,
+    roles: Mapping[str, str | None] | None = None,
 ) -> Figure:
     check_format(path)
-    units = choose_units(x, answers._settings.values())
+    first = next(iter(answers._settings.values()))
+    units, asked = read_units(x, first), read_roles(first.labels, (), roles or {})
     xscale = xscale and found(xscale, ("linear", "log"), "scale")
     if bounds and not answers._has_proofs:
         raise UsageError("this result was made without proofs, so it has no bounds to draw.")
-    of_table, style = records_of(answers), canvas.style()
-    settings = _as_drawn([record.setting for record in of_table])
-    records = [replace(record, setting=setting) for record, setting in zip(of_table, settings, strict=True)]
-    names = name_rivals(records)
-    labels = {typed: no_formula(name) for typed, name in names.items()} | read_labels(names, style.get("labels"))
-    for label in labels.values():
-        venue_styles.check_label(label)
-    panels = _arrange(_collect_series(answers, records), units)
-    for one in (one for panel in panels for one in panel.rivals if one.drawn.is_untuned):
-        typed = name_of_rival(one.record)
-        labels[typed] = f"{labels[typed].removesuffix(' (untuned)')} (untuned)"
+    layout = Layout(records_of(answers), canvas.style().get("labels"))
+    idle = {unit: list_idle(first, unit) for unit in units}
+    is_flat = "ax" in canvas.style() or (bounds and layout.count(layout.rivals) <= MOST_CURVES)  # dashes mean bounds
+    looks = Looks(layout, asked, idle=set.intersection(*idle.values()), whole=layout.rivals if is_flat else ())
+    series = _collect_series(answers, layout.records)
+    untuned = {one.record.setting.name for one in series if one.drawn.is_untuned}
+    looks.extend_names(lambda own: " (untuned)" if any(one.setting.name in untuned for one in own) else "")
 
-    with nullcontext() if "ax" in style else venue_styles.context(canvas.settings("neurips")):
-        figure, grid = _make_axes(len(panels), len({(one.unit, one.rivals[0].measure_number) for one in panels}))
-        has_bounds, entries = False, {}
-        *_, last_timed = (panel for panel in panels if panel.rivals[0].measure_number == 0)
-        for axes, panel in zip(grid, panels, strict=True):
-            scale = xscale or ("symlog" if bounds else None)
-            lines = _draw_runs(axes, panel, scale, is_last=panel is last_timed)
-            for line, series in zip(lines, panel.rivals, strict=True):  # after an interrupt, a panel may lack some
-                entries[typed := name_of_rival(series.record)] = line
-                line.set_label(labels[typed])
-            has_bounds |= bounds and _draw_bounds(axes, panel, lines)
-        figure.align_xlabels(grid)
-        of_bounds = [Line2D([], [], color=GREY, linestyle="--", label="proved bound")] if has_bounds else []
-        _draw_legend(grid[0], [*(entries[typed] for typed in labels), *of_bounds])
-        caption = caption_of_errors(answers, records, units, style.get("labels"), bounds=bounds, setup=False)
-        canvas.set_caption(figure, caption)
-        with canvas.restyled(_remaining_style(names, labels)):
-            canvas.save(figure, path, {"rows": as_plain_rows(of_table)}, list(labels.values()))
-    return figure
+    # Rivals must agree on their first measure.  Each further one has panels for those that record it.
+    measures = dict.fromkeys(one.further_measure for one in sorted(series, key=lambda one: one.measure_number))
+    by_kind = {(one.further_measure, one.record.setting.name): one for one in series}
+    kinds = {
+        (measure, unit): _choose_panels(looks, asked, idle[unit], has_dashes=not bounds)
+        for measure, unit in itertools.product(measures, units)
+    }
+    with nullcontext() if "ax" in canvas.style() else venue_styles.context(canvas.settings("neurips")):
+        grid, has_bounds, targets = Grid(arrange(layout, kinds), ONE_PANEL), False, {}
+        looks.is_fine = len(grid.panels) > MANY_PANELS
+        for panel, axes in grid:
+            measure, unit = cast(tuple[str, str], panel.kind)
+            names = ((measure, curve[0].setting.name) for curve in looks.curves(panel.records))
+            if rivals := [by_kind[name] for name in names if name in by_kind]:
+                lines, target = _draw_runs(axes, _Panel(unit, rivals), looks, xscale or ("symlog" if bounds else None))
+                has_bounds |= bounds and _draw_bounds(axes, _Panel(unit, rivals), lines)
+                targets |= {axes: target} if target else {}
+        grid.share("x", lambda panel: cast(tuple[str, str], panel.kind)[1])
+        grid.share("y", lambda panel: cast(tuple[str, str], panel.kind)[0])
+        grid.name_margins()
+        if targets and not any(panel.side for panel in grid.panels):
+            label_target(*targets.popitem())
+        keys = looks.list_keys()[: len(looks.names) if bounds else None]
+        drawn = {line.get_label(): line for _, axes in grid for line in axes.lines}
+        keys = [drawn.get(key.get_label(), key) for key in keys]  # a curve shows its own dashes
+        keys += [Line2D([], [], color=KEY_GREY, linestyle="--", label="proved bound")] if has_bounds else []
+        keys += [Line2D([], [], color=GREY, linewidth=0.6, label="target")] if targets and grid.panels[0].side else []
+        draw_legend(grid.first, keys)
+        canvas.set_caption(grid.figure, caption_of_errors(answers, layout, units, bounds=bounds, setup=False))
+        looks.save(grid.figure, path, {"rows": as_plain_rows(layout.records)})
+    return grid.figure
 
 
-def _remaining_style(names: Mapping[str, str], labels: Mapping[str, str]) -> dict[str, object]:
-    """The rivals have their labels already, since the legend's columns must fit them.  A dict may rename more."""
-    final = {key: labels[typed] for typed, name in names.items() for key in (typed, name)}
-    style: dict = dict(canvas.style())
-    if isinstance(given := style.pop("labels", None), Mapping):
-        style["labels"] = {old: new for old, new in given.items() if old not in final}
-    if isinstance(style.get("colors"), Mapping):
-        style["colors"] = {final.get(name, name): colour for name, colour in style["colors"].items()}
-    return style
+class _Panel(NamedTuple):
+    unit: str
+    rivals: Sequence[_Series]
+
+
+def _choose_panels(looks: Looks, asked: Roles, idle: Collection[str], *, has_dashes: bool) -> Roles:
+    """A network that does not change this cost gets no panels."""
+    roles = looks.layout.assign_roles(asked, idle=idle, whole=looks.whole)
+    return roles if has_dashes else roles._replace(row=(*roles.style, *roles.row))
 
 
 def _collect_series(answers: Guarantees, records: Sequence[Record]) -> list[_Series]:
@@ -179,38 +168,6 @@ def _collect_series(answers: Guarantees, records: Sequence[Record]) -> list[_Ser
         for number, drawn in enumerate(every):
             series.append(_Series(record, drawn, runs[name][number], shown, number, measures))
     return series
-
-
-def _arrange(series: Sequence[_Series], units: Sequence[str]) -> list[_Panel]:
-    """Rivals must agree on their first measure.  Each further one has a panel for those that record it."""
-    records = [one.record for one in series]
-    groups: dict[tuple[str, str, object], dict[str, _Series]] = {}
-    for number, unit in itertools.product(sorted({one.measure_number for one in series}), units):
-        for one in (one for one in series if one.measure_number == number):
-            key = unit, one.drawn.measure if number else "", _key_of_panel(one.record.setting, unit)
-            groups.setdefault(key, {})[name_of_rival(one.record)] = one
-
-    numbers, panels = number_rivals(records), []
-    for (unit, *_), group in groups.items():
-        first, *others = group.values()
-        if any(one.drawn.measure != first.drawn.measure for one in others):
-            raise UsageError("the settings record different errors; give all of them the same measure.")
-        title = ", ".join(name_place(first.record, records, _idle_quantities(first.record.setting, unit)))
-        panels.append(_Panel(unit, title, [first, *others], [numbers[typed] for typed in group]))
-    return panels
-
-
-def _make_axes(panels: int, kinds: int) -> tuple[Figure, list[Axes]]:
-    """Few panels stand in one row, and many have a row for each kind, which is a measure against a unit."""
-    if panels == 1:
-        figure, axes = canvas.new_axes(COLUMN_WIDTH, ROW_HEIGHT + LEGEND_HEIGHT)
-        return figure, [axes]
-    figure = canvas.new_figure(PAGE_WIDTH, ROW_HEIGHT)
-    across = panels if panels < MOST_ACROSS else min(MOST_ACROSS, max(2, math.ceil(panels / kinds)))
-    across = 1 if canvas.is_narrow(figure) else across
-    down = math.ceil(panels / across)
-    figure.set_figheight(down * ROW_HEIGHT + LEGEND_HEIGHT)
-    return figure, [figure.add_subplot(down, across, 1 + index) for index in range(panels)]
 
 
 def _make_curve(series: _Series, unit: str) -> Curve:
@@ -235,29 +192,44 @@ def _cost_of_arrival(series: _Series, unit: str) -> float:
     return series.record.cost.of(unit) if unit in UNITS else float(series.convert(np.array([series.arrival]), unit)[0])
 
 
-def _draw_runs(axes: Axes, panel: _Panel, scale: str | None, *, is_last: bool) -> list[Line2D]:
+def _evenly_recorded(curve: Curve) -> Curve:
+    """Early records are denser.  On a linear axis, spikes that only these can show would seem to end."""
+    gaps = np.diff(curve.cost)
+    is_dense = gaps < np.max(gaps, initial=0) / 2
+    if not (curve.mean[1:] > SPIKE * curve.mean[:-1])[is_dense].any():
+        return curve
+    places = np.arange(curve.cost[0], curve.cost[-1], gaps.max())
+    kept = np.unique([*np.searchsorted(curve.cost, places - gaps.min() / 2), len(gaps)])
+    return Curve(curve.cost[kept], curve.mean[kept], curve.low[kept], curve.high[kept], curve.arrival)
+
+
+def _draw_runs(axes: Axes, panel: _Panel, looks: Looks, scale: str | None) -> tuple[list[Line2D], float | None]:
+    """Return the curves, and the height of the target."""
     first, measure = panel.rivals[0], panel.rivals[0].drawn.measure
+    if any(one.drawn.measure != measure for one in panel.rivals):
+        raise UsageError("the settings record different errors; give all of them the same measure.")
     has_times = not first.record.leads_with_last and measure == first.record.measure
     is_timed = has_times and (rises(measure) or any(one.drawn.is_tuned for one in panel.rivals))
     target = value_at_target(first.runs, measure, first.record.target) if is_timed else None
     curves = [_make_curve(one, panel.unit) for one in panel.rivals]
     scale = scale or ("symlog" if needs_log_axis(curves) else "linear")
-    lines = draw_curves(axes, curves, target, scale=scale, looks=panel.looks)
-    is_noisy = any((curve.high > curve.low).any() for curve in curves)
+    curves = list(map(_evenly_recorded, curves)) if scale == "linear" else curves
+    own = [looks.of(one.record) for one in panel.rivals]
+    # Without noise, dashes show curves that coincide.  Noise would turn them into dots.
+    if not (looks.roles.style or any((curve.high > curve.low).any() for curve in curves)):
+        own = [look | {"linestyle": DASHES[MARKERS.index(look["marker"])]} for look in own]
+    lines = draw_curves(axes, curves, target, scale=scale, looks=own)
     for series, line in zip(panel.rivals, lines, strict=True):
-        if is_noisy:  # noise would turn dashes into dots, and a single dashed line would seem to mean something
-            line.set_linestyle("-")
         if target and math.isfinite(cost := _cost_of_arrival(series, panel.unit)):
-            axes.scatter(cost, target, RING_AREA, facecolors="white", edgecolors=line.get_color(), zorder=3)
+            ring: dict = {"facecolors": "white", "edgecolors": line.get_color(), "linewidths": 1, "zorder": 3}
+            axes.scatter(cost, target, (RING_SIZE * line.get_markersize()) ** 2, clip_on=False, **ring)
 
     name = name_measure(measure, among=first.measures)
     is_standard = measure in QUANTITIES and measure in setup_of(first.runs).standard
     error = f"${QUANTITIES[measure]}$" if is_standard else no_formula(name.replace("_", " "))
-    axes.set(xlabel=COSTS[panel.unit], ylabel=error, title=no_formula(panel.title))
+    axes.set(xlabel=COSTS[panel.unit], ylabel=error)
     _scale_values(axes, panel, curves, target, is_standard=is_standard)
-    if target and is_last:
-        label_target(axes, target)
-    return lines
+    return lines, target
 
 
 def _values_of(curves: Sequence[Curve]) -> np.ndarray:
@@ -272,7 +244,7 @@ def _scale_values(
     stable = [curve for curve, one in zip(curves, panel.rivals, strict=True) if not one.runs.growing.any()]
     is_known = is_standard or first.drawn.measure in LOSSES
     if rises(first.drawn.measure):
-        axes.yaxis.set_major_formatter(PercentFormatter(1))
+        axes.yaxis.set_major_formatter(as_percent)
     elif not is_known and stable and all(curve.mean[-1] > curve.mean[0] for curve in stable):
         low, high = np.nanmin(_values_of(stable)), np.nanmax(_values_of(stable))
         margin = (high - low) * axes.get_ymargin()
@@ -282,6 +254,7 @@ def _scale_values(
         margin = max(high / low, 2) ** axes.get_ymargin()
         axes.set_ylim(low / margin, high * margin)
         axes.set_yscale("log")
+        set_log_ticks(axes.yaxis)
 
 
 def _range_of_errors(
@@ -321,15 +294,3 @@ def _draw_bounds(axes: Axes, panel: _Panel, lines: Sequence[Line2D]) -> bool:
     if axes.get_xscale() != "symlog":
         scale_costs(axes, axes.get_xscale())
     return is_any_drawn
-
-
-def _draw_legend(axes: Axes, lines: Sequence[Line2D]) -> None:
-    if "ax" in canvas.style():
-        axes.legend(handles=lines)
-        return
-    figure = axes.figure.figure
-    for rows in range(1, len(lines) + 1):
-        legend = figure.legend(handles=lines, loc="outside upper center", ncols=math.ceil(len(lines) / rows))
-        if legend.get_window_extent().width <= figure.bbox.width or rows == len(lines):
-            return
-        legend.remove()

@@ -8,7 +8,6 @@ from collections.abc import Mapping, Sequence
 
 import numpy as np
 from matplotlib.axes import Axes
-from matplotlib.colors import LogNorm
 from matplotlib.figure import Figure
 from matplotlib.patches import Patch, Rectangle
 
@@ -26,6 +25,7 @@ from verify_rates._plots.compare_seconds import (
     problem_in_words,
     warn_below,
 )
+from verify_rates._plots.maps.cells import TINT, fill_cell, frame_cells, shade_costs
 from verify_rates._pricing.number_formats import YEAR, format_number, format_range
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import found
@@ -38,13 +38,11 @@ TITLES = {
 AXES = {"tau": r"delay (staleness) $\tau$", "delta": r"compression ratio $\delta = k/d$", "H": "local steps $H$"}
 UNITS = {"seconds": 1.0, "hours": 3600.0, "days": 86400.0, "years": YEAR}
 LONGEST_NUMBER = 1e5  # a longer one would not fit into its cell
-LEAST_RANGE = 2  # of the colours, so that ties look alike
 CELL_HEIGHT, PANEL_MARGIN, LINE_HEIGHT = 0.19, 0.6, 0.17  # inches
 LINES_AROUND = 6  # the height of a panel's title, ticks and label, in lines
 POINTS_AN_INCH = 19  # the size of a number that fits a cell, by the cell's width
 RIVAL_GAP = 0.3  # cells, between the map and the rows of its rivals
 SHORT_TITLES = {"SGD with momentum": "Momentum"}
-TINT = 0.4  # of a winner's colour
 SYMBOLS = {"tau": r"$\tau$=", "delta": r"$\delta$=", "beta": r"$\beta$=", BATCHES: r"$\times$"}
 CHOICE_SIZE, CHOICE_HEIGHT = 0.8, 0.65  # of a line with a chosen value, relative to that with the time
 
@@ -130,13 +128,12 @@ def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inc
     unit = next((name for name in UNITS if longest < LONGEST_NUMBER * UNITS[name]), "years")
     seconds = np.reshape([point.tuned for point in panel.points], _shape(result))
     size = min(7.5, POINTS_AN_INCH * inches / seconds.shape[1])
-    scale = LogNorm(min(times), max(*times, LEAST_RANGE * min(times)))
-    colours = canvas.colour_map("YlGnBu")
+    colours, scale = shade_costs(times)
     if len(panel.studies) == 1:
         axes.pcolormesh(np.ma.masked_invalid(seconds), cmap=colours, norm=scale)
     chosen, line = chosen_in_cells(panel), 1 / _cell_height(row)
     for place, ((y, x), time) in enumerate(np.ndenumerate(seconds)):
-        _fill_with_winners(axes, panel, place, (x, y))
+        fill_cell(axes, (x, y), [COLOURS[method] for method in panel.winners(place)])
         ink = canvas.ink_on(colours(scale(time))) if len(panel.studies) == 1 and math.isfinite(time) else "black"
         font = {"size": size, "color": ink, "weight": "bold" if place in panel.marked else "normal"}
         axes.text(
@@ -155,15 +152,13 @@ def _draw_panel(axes: Axes, result: Map, panel: Panel, row: Sequence[Panel], inc
         if panel.is_recommended(place):
             axes.add_patch(Rectangle((x, y), 1, 1, fill=False, edgecolor=house.RED, lw=1.2, zorder=3, clip_on=False))
     top = seconds.shape[0] + line * (RIVAL_GAP + 1 + len(panel.rivals))
-    axes.set(xlim=(0, seconds.shape[1]), ylim=(0, top), yticks=[], frame_on=False)
+    frame_cells(axes, seconds.shape[1], top)
     for axis, (name, values) in zip((axes.xaxis, axes.yaxis), reversed(list(result.over.items())), strict=False):
         ticks = [f"{100 * value:.3g} %" if name == "delta" else format_tick(name, value) for value in values]
         if axis is axes.xaxis and name == "bandwidth":
             ticks = [one.replace(" ", "\n") for one in ticks]
         axis.set_ticks(np.arange(len(values)) + 0.5, ticks, size=size)
         axis.set_label_text(AXES.get(name, name))
-    axes.tick_params(length=0)
-    axes.grid(False)
     axes.yaxis.label.set_y(seconds.shape[0] / 2 / top)
     axes.set_title(f"{TITLES[panel.source]}\nwall-clock time to target ({unit})", size=8)
     for place, rival in enumerate((panel.sgd, *panel.rivals)):
@@ -206,16 +201,6 @@ def _draw_rival(axes: Axes, title: str, times: np.ndarray, y: float, height: flo
         texts = {columns / 2: f"{title}: {format_range(times[~np.isnan(times)].tolist(), _format_cell)}"}
     for x, text in texts.items():
         axes.text(x, y + height / 2, text, size=size, ha="center", va="center_baseline", in_layout=False)
-
-
-def _fill_with_winners(axes: Axes, panel: Panel, place: int, corner: tuple[int, int]) -> None:
-    """Methods that tie share the cell in stripes."""
-    winners = panel.winners(place)
-    for stripe, method in enumerate(winners):
-        start = corner[0] + stripe / len(winners), corner[1]
-        axes.add_patch(Rectangle(start, 1 / len(winners), 1, color=COLOURS[method], alpha=TINT, lw=0))
-    if winners:
-        axes.add_patch(Rectangle(corner, 1, 1, fill=False, edgecolor="white", lw=1.5, zorder=2))
 
 
 def _name_winners(axes: Axes, rows: Sequence[Sequence[Panel]]) -> None:

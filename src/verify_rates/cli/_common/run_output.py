@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 import warnings
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -80,15 +80,18 @@ class ForPaper:
     bounds: bool
     latex: str | None
     labels: Sequence[str]
+    width: str
+    intervals: bool | None
 
-    def write(self, answers: result.Guarantees) -> None:
+    def write(self, answers: result.Guarantees, roles: Mapping[str, str | None] | None) -> None:
         if self.latex:
-            caption = answers.caption(labels=self.labels, of="latex", setup=False)
+            caption = answers.caption(labels=self.labels, of="latex", intervals=self.intervals, setup=False)
             setup = answers.caption(labels=self.labels, of="setup")
-            save_text(self.latex, as_float(answers.latex(labels=self.labels), caption) + as_comment(setup))
+            table = answers.latex(labels=self.labels, width=self.width, intervals=self.intervals)
+            save_text(self.latex, as_float(table, caption, self.width) + as_comment(setup))
         if self.errors:
             doing("drawing")
-            errors_figure(answers, self.errors, x=self.units, bounds=self.bounds)
+            errors_figure(answers, self.errors, x=self.units, bounds=self.bounds, roles=roles)
 
 
 @dataclass(frozen=True)
@@ -100,6 +103,8 @@ class Output:
     heard: list[str]
     csv: str | None = None
     paper: ForPaper | None = None
+    y: str | None = None
+    roles: Mapping[str, str | None] | None = None
     explain: bool = False
 
     def show_runs(self, history: History, *, has_target: bool) -> int:
@@ -158,10 +163,10 @@ class Output:
         covered, explained = None, {}
         try:
             if self.paper:
-                self.paper.write(answers)
+                self.paper.write(answers, self.roles)
             if self.plot:
                 doing("drawing")
-                settings_figure(answers, self.plot, x=self.x)
+                settings_figure(answers, self.plot, x=self.x, y=self.y, roles=self.roles)
                 covered = self._add_covered_run(answers[""]) if "" in answers else None
             if self.explain:
                 explained = self._explain(answers)

@@ -1,0 +1,77 @@
+"""The one line on the bounds of a sweep.  It counts those that have passed, and names the settings that have none."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from verify_rates._guarantees.claim_bounds import name_bound
+from verify_rates._guarantees.grid import short_name
+from verify_rates._guarantees.result import Guarantees
+from verify_rates._guarantees.sweep.record import Record
+from verify_rates._guarantees.sweep.remarks import as_sentence, name_some
+from verify_rates._guarantees.verdict import Verdict, name_runs
+from verify_rates._pricing.number_formats import format_range
+
+
+def is_all_too_short(records: Sequence[Record]) -> bool:
+    bounded = [one for one in records if one.bounded.has_bound or one.verdict is not Verdict.INCONCLUSIVE]
+    return bool(bounded) and all(math.isfinite(one.steps_to_test) for one in bounded)
+
+
+def state_verdict(answers: Guarantees, records: Sequence[Record]) -> str:
+    """It stands under the winners, which it must not seem to take back.  So it begins with its subject."""
+    if not answers._has_proofs:
+        return next(iter(answers.values()))._finding.sentence
+    for name, answer in answers.items():
+        if answer.verdict is Verdict.CONTRADICTED:
+            if answer.witness:  # it belongs to no setting
+                return answer._finding.headline
+            return f"Contradicted for {short_name(name)}:{answer._finding.headline.removeprefix('Contradicted:')}"
+    is_single = len(answers) + len(answers._unfinished) == 1  # a note under the table says why it has not passed
+    exceptions = "" if is_single else "; ".join(_list_exceptions(records))
+    sentences = [_count_passes(answers, records), exceptions and as_sentence(exceptions)]
+    return " ".join([f"Test of the {'bound' if is_single else 'bounds'}: {answers.verdict}.", *filter(None, sentences)])
+
+
+def _count_passes(answers: Guarantees, records: Sequence[Record]) -> str:
+    if is_all_too_short(records):
+        needed = format_range([one.steps_to_test for one in records if one.bounded.has_bound], "{:,}".format)
+        return f"The runs are too short for it, and would need {needed} steps."
+    total = len(answers) + len(answers._unfinished)
+    passed = sum(answer.verdict is Verdict.PASSED for answer in answers.values())
+    subject = name_runs(*(next(iter(answer.history.values.values())) for answer in answers.values()))
+    bound = next((f"the bound of {one.claim}" for one in answers.values() if one.claim), "a proved bound")
+    bound = next((name_bound(one._tested_claim) for one in answers.values() if one._tested_claim), bound)
+    methods = {one.experiment._method.name for one in answers._settings.values()}
+    if len(methods) > 1 and any(one.claim for one in answers.values()):
+        bound += ", or a proved bound for another method"
+    if total == 1:
+        return as_sentence(f"{subject} agrees with {bound}") if passed else ""
+    if passed == total:
+        return f"In each of {total} settings, {subject} agrees with {bound}."
+    ending = f", with {len(answers._unfinished)} left untested" if answers._unfinished else "; none fails"
+    of_claim = f" against {bound}" if any(one.claim for one in answers.values()) else ""
+    return f"{passed} of {total} settings pass{of_claim}{ending}."
+
+
+def _list_exceptions(records: Sequence[Record]) -> Iterator[str]:
+    by_state: dict[str, list[Record]] = {}
+    for record in records:
+        by_state.setdefault(_describe_state(record, is_counted=is_all_too_short(records)), []).append(record)
+    for state, own in by_state.items():
+        if state:
+            yield f"{state} for {subject}" if (subject := name_some(own, records)) else state
+
+
+def _describe_state(record: Record, *, is_counted: bool) -> str:
+    """Say why a setting has not passed, or has no proved cost; nothing if it has both."""
+    bounded = record.bounded
+    if not (bounded.has_bound or bounded.has_claim):
+        return "no bound was found"
+    if math.isfinite(record.steps_to_test):
+        return "" if is_counted else "the bound is proved, but too long to test"
+    if record.verdict is not Verdict.PASSED:
+        return "the test is undecided" if record.is_suspect or bounded.has_claim else "the bound is too loose to test"
+    is_too_high = bounded.has_bound and math.isinf(bounded.costs["proved"].steps)
+    return "no bound reaches the target" if is_too_high else ""

@@ -1,0 +1,44 @@
+"""Choose the notes of a short answer and of a short caption.  The details, the rows and a whole caption have all.
+
+A note stays if it can change the order of the settings.  So a new kind of caveat stays, with its advice.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import replace
+
+from verify_rates._experiment.caveats import Caveat, Kind
+from verify_rates._guarantees.sweep.record import Record
+from verify_rates._guarantees.sweep.remarks import merge_caveats
+from verify_rates._guarantees.verdict import Verdict
+
+ONLY_IN_DETAILS = {Kind.INHERITED_VALUE, Kind.UNKNOWN_MINIMUM}
+ON_BOUNDS = {Kind.BOUND, Kind.VALUES_OF_BOUND}
+BRIEF = {
+    Kind.UNTUNED_BATCH: "the batch size is not tuned",
+    Kind.TUNED_ON_HELD_OUT: "the same held-out data tune and measure the result",
+}
+SLIGHT_ROUNDING = 1.25  # of a compression ratio; a search for the best learning rate is hardly finer
+
+
+def with_brief_caveats(records: Sequence[Record], *, has_order: bool) -> list[Record]:
+    """If the runs have no order, the bounds are the answer, and keep the reason why one is missing or untested."""
+    merged = merge_caveats(records, lambda record: _list_brief(record, has_order=has_order))
+    return [replace(record, caveats=merged[record.setting.name]) for record in records]
+
+
+def _list_brief(record: Record, *, has_order: bool) -> Iterator[Caveat]:
+    _, *remarks = [one for one in record.caveats if one.kind is Kind.BOUND] or [None]
+    keeps_bounds = not has_order or record.verdict is Verdict.CONTRADICTED or record.is_suspect
+    for caveat in record.caveats:
+        if caveat.kind in ONLY_IN_DETAILS or caveat in remarks or (caveat.kind in ON_BOUNDS and not keeps_bounds):
+            continue
+        if caveat.kind is Kind.ROUNDED_RATIO and record.shares:
+            asked, kept = (f"{100 * share:.3g} %" for share in record.shares)
+            if max(record.shares) > SLIGHT_ROUNDING * min(record.shares):
+                yield caveat._replace(fact=f"rounding keeps {kept} of the entries, not {asked}", advice="")
+        elif caveat.kind in BRIEF or caveat.kind is Kind.SECONDS:  # the advice on seconds takes several lines
+            yield caveat._replace(fact=BRIEF.get(caveat.kind, caveat.fact), advice="")
+        else:
+            yield caveat

@@ -1,0 +1,231 @@
+"""The costs to the target, or the last values, against a varied quantity."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Mapping, Sequence
+from typing import cast
+
+import numpy as np
+from matplotlib.axes import Axes
+from matplotlib.figure import Figure
+from matplotlib.lines import Line2D
+from matplotlib.patheffects import Stroke
+
+from verify_rates._experiment.record import LEARNING_RATES
+from verify_rates._experiment.times import describe_goal
+from verify_rates._guarantees.grid import AMOUNTS, format_amount
+from verify_rates._guarantees.sweep import cells
+from verify_rates._guarantees.sweep.caption import COSTS
+from verify_rates._guarantees.sweep.cells import RUNS, Block
+from verify_rates._guarantees.sweep.layout import Layout, Roles
+from verify_rates._guarantees.sweep.names import (
+    list_last_measures,
+    name_budget,
+    name_measure,
+    name_quantity,
+    scale_amounts,
+)
+from verify_rates._guarantees.sweep.record import LAST_ITERATE, Record, key_of, split
+from verify_rates._guarantees.sweep.rows import learning_rate_of
+from verify_rates._guarantees.sweep.standings import LAST
+from verify_rates._guarantees.verdict import Verdict
+from verify_rates._plots import canvas
+from verify_rates._plots.curves.ticks import as_percent, set_log_ticks
+from verify_rates._plots.guarantees.looks import KEY_GREY, Looks, draw_legend
+from verify_rates._plots.guarantees.panels import Grid, arrange
+from verify_rates._plots.history import SIZE
+from verify_rates._pricing.number_formats import format_range
+from verify_rates._support.plain_data import no_formula
+from verify_rates.solvers._losses import rises
+
+AXES = {"delta": r"compression ratio $\delta$", "tau": r"delay $\tau$", "H": "local steps $H$", "lr": "learning rate"}
+DASHES = {"proved": "--", "claimed": ":", cells.UNTUNED: "-."}  # beside the runs in one panel
+LEAST_HEIGHT = 0.5  # of a panel; if the bounds would leave the runs less, they get their own
+LEAST_RANGE, MARGIN = 1.5, 0.07  # the ratio of the ends of an axis, so that ties look alike; and a share of its length
+SAME_PLACE, SHIFT = 1.5, 2.2  # points; curves that are closer than the first are moved apart by the second
+LETTER_WIDTH = 0.055  # inches, in a tick's label
+
+
+def draw_costs(layout: Layout, y: str | None, asked: Roles) -> tuple[Figure, Looks]:
+    """The user's own axes have all curves, and the first measure."""
+    records, blocks, has_ax = layout.records, layout.choose_blocks(y), "ax" in canvas.style()
+    looks = Looks(layout, asked, whole=layout.without(layout.axes) if has_ax else ())
+    if blocks[0].kind == LAST:
+        groups = [[block] for block in blocks[: 1 if has_ax else None]]
+    else:
+        runs, *bounds = blocks
+        of_runs = [runs, *cells.of_untuned_runs(records, runs.unit)]
+        panels = split(records, (*looks.roles.row, *looks.roles.col)).values()
+        is_apart = not has_ax and (looks.roles.style or any(_would_press(runs, bounds, own) for own in panels))
+        groups = [of_runs, *([block] for block in bounds)] if is_apart else [[*of_runs, *bounds]]
+        if not any(record.was_tuned for record in records):
+            looks.extend_names(_name_rates)
+
+    grid = Grid(arrange(layout, dict.fromkeys(range(len(groups)), looks.roles)), SIZE)
+    drawn = {}
+    for panel, axes in grid:
+        own = groups[cast(int, panel.kind)]
+        places = place_settings(axes, layout)
+        drawn[axes] = [
+            _draw_curve(axes, block, curve, places, looks, is_first=block is own[0])
+            for curve in looks.curves(panel.records)
+            for block in own
+        ]
+        _scale_values(axes, own, panel.records, is_named=len(groups) > 1)
+    grid.share("x", lambda _: "")
+    grid.share("y")
+    for axes, curves in drawn.items():
+        _draw_intervals_apart(axes, curves)
+
+    if len(grid.panels) == 1:
+        grid.first.set_title(no_formula(_write_title(records)))
+    grid.name_margins()
+    has_gaps = blocks[0].kind == RUNS and not all(math.isfinite(one.cost.steps) for one in records)
+    is_contradicted = any(one.verdict is Verdict.CONTRADICTED for one in records)
+    remarks = [
+        "The check is contradicted." if is_contradicted else "",
+        "no point: target not reached" if has_gaps else "",
+    ]
+    kinds = [
+        Line2D([], [], color=KEY_GREY, linestyle=DASHES.get(block.kind, "-"), label=block.source)
+        for block in (
+            groups[0] if len(groups[0]) > 1 or (len(groups) == 1 and blocks[0].source == cells.UNTUNED) else ()
+        )
+    ]
+    keys = grid.first.get_legend_handles_labels()[0] if has_ax else looks.list_keys()
+    draw_legend(grid.first, [*keys, *kinds], "\n".join(filter(None, remarks)), over_title=len(grid.panels) == 1)
+    return grid.figure, looks
+
+
+def _list_values(blocks: Sequence[Block], records: Sequence[Record] | None = None) -> list[float]:
+    own = [cell for block in blocks for cell in (map(block.of, records) if records else block.cells.values())]
+    return [one for cell in own if 0 < cell.value < math.inf for one in cell[:3] if 0 < one < math.inf]
+
+
+def _would_press(runs: Block, bounds: Sequence[Block], records: Sequence[Record]) -> bool:
+    own, every = (np.log(_list_values(blocks, records)) for blocks in ([runs], [runs, *bounds]))
+    return len(own) > 0 and np.ptp(own) < LEAST_HEIGHT * np.ptp(every)
+
+
+def _write_title(records: Sequence[Record]) -> str:
+    if records[0].leads_with_last:
+        return f"After {name_budget(records)}"
+    is_tuned = any(record.was_tuned for record in records)
+    goal, *others = {
+        describe_goal(one.measure, one.target)
+        + ("" if is_tuned or one.checked.take == LAST_ITERATE else f", in the {one.checked.take}")
+        for one in records
+    }
+    return "To the target" if others else goal
+
+
+def _name_rates(records: Sequence[Record]) -> str:
+    """Return the end of an untuned curve's label, since its learning rate may decide its time."""
+    rates = [float(rate) for record in records for one in learning_rate_of(record).values() for rate in np.ravel(one)]
+    if not rates or records[0].setting.labels.keys() & LEARNING_RATES:
+        return ""
+    return rf", $\gamma$ = {format_range(rates, '{:.3g}'.format)}"
+
+
+def _draw_curve(
+    axes: Axes, block: Block, curve: Sequence[Record], places: Mapping[str, float], looks: Looks, *, is_first: bool
+) -> tuple[Line2D, list[cells.Cell]]:
+    curve = sorted(curve, key=lambda record: places[record.setting.name])
+    own, look = list(map(block.of, curve)), looks.of(curve[0])
+    if not is_first:
+        look |= {"linestyle": DASHES[block.kind], "markerfacecolor": "white", "label": "_hidden"}
+    (line,) = axes.plot([places[one.setting.name] for one in curve], [cell.value for cell in own], **look)
+    return line, own
+
+
+def _scale_values(axes: Axes, blocks: Sequence[Block], records: Sequence[Record], *, is_named: bool) -> None:
+    unit, values = blocks[0].unit, _list_values(blocks, records)
+    if blocks[0].kind == LAST:
+        axes.set_ylabel(no_formula(name_measure(unit, among=list_last_measures(records))))
+        axes.update_datalim(
+            [(1, one) for cell in map(blocks[0].of, records) if cell.has_interval for one in cell[1:3]], updatex=False
+        )
+        axes.autoscale_view(scalex=False)
+        if rises(unit):
+            axes.yaxis.set_major_formatter(as_percent)
+        return
+    axes.set_ylabel(f"{unit}, {blocks[0].source}" if is_named else COSTS[unit])
+    if not (values := values or _list_values(blocks)):
+        axes.set_yticks([])
+        return
+    axes.set_yscale("log")
+    set_log_ticks(axes.yaxis)
+    if "ax" not in canvas.style():
+        ratio = max(values) / min(values)
+        room = math.sqrt(max(1, LEAST_RANGE / ratio)) * max(ratio, LEAST_RANGE) ** MARGIN
+        axes.set_ylim(min(values) / room, max(values) * room)
+
+
+def _draw_intervals_apart(axes: Axes, curves: Sequence[tuple[Line2D, Sequence[cells.Cell]]]) -> None:
+    """Curves that mostly coincide are drawn a little to the left and to the right, so that each marker shows."""
+    heights = [axes.transData.transform(line.get_xydata())[:, 1] * 72 / axes.figure.dpi for line, _ in curves]
+    groups: list[list[int]] = []
+
+    def coincide(first: np.ndarray, second: np.ndarray) -> bool:
+        return len(first) == len(second) and np.mean(abs(first - second) < SAME_PLACE) > 1 / 2
+
+    for index, own in enumerate(heights):
+        if group := next((group for group in groups if coincide(own, heights[group[0]])), None):
+            group.append(index)
+        else:
+            groups.append([index])
+    shifts = {index: SHIFT * (place - (len(group) - 1) / 2) for group in groups for place, index in enumerate(group)}
+    for index, (line, own) in enumerate(curves):
+        effects: list = [Stroke(offset=(shifts[index], 0))] if shifts[index] else []
+        line.set_path_effects(effects)
+        for place, cell in zip(np.asarray(line.get_xdata()), own, strict=True):
+            if cell.has_interval:  # one without an upper end reaches the top
+                top = cell.high if math.isfinite(cell.high) else axes.get_ylim()[1]
+                axes.vlines(place, cell.low, top, color=line.get_color(), linewidth=0.8, path_effects=effects)
+
+
+def name_axis(layout: Layout, name: str, inches: float) -> tuple[str, list[Record], list[str]]:
+    """Return its label, and a setting and a text for each value.  Where room is short, a unit stands in the label."""
+    examples = [own[0] for own in split(layout.records, (name,)).values()]
+    label = AXES.get(name) or no_formula(name_quantity(name, examples[0]))
+    if any(one.setting.number(name) is None for one in examples):
+        return label, examples, [layout.label(one, (name,)) + layout.note_on_error([one]) for one in examples]
+    examples.sort(key=lambda one: cast(float, one.setting.number(name)))
+    if name not in AMOUNTS:
+        return label, examples, [no_formula(one.setting.typed(name)) for one in examples]
+    texts = [format_amount(name, cast(float, one.setting.number(name))) for one in examples]
+    if _count_fitting(texts, inches / 1.5) < len(texts) and (scaled := scale_amounts(name, examples)):
+        return f"{label} ({scaled[0]})", examples, scaled[1]
+    return label, examples, texts
+
+
+def _count_fitting(texts: Sequence[str], inches: float) -> int:
+    return max(1, int(inches / LETTER_WIDTH / (max(map(len, texts)) + 1)))
+
+
+def place_settings(axes: Axes, layout: Layout) -> dict[str, float]:
+    """Set up the axis, and return each setting's place on it.  Values that are no numbers stand side by side."""
+    (x,), inches = layout.axes, axes.bbox.width / axes.figure.dpi
+    label, examples, texts = name_axis(layout, x, inches)
+    numbers = [number for one in examples if (number := one.setting.number(x)) is not None]
+    if len(numbers) == len(examples):
+        axes.set_xscale("log" if min(numbers) > 0 else "linear")
+        axes.margins(x=MARGIN)
+        along = axes.xaxis.get_transform().transform(numbers)
+        along, shown = (along - along[0]) / (np.ptp(along) or 1), [0]
+        for index in range(1, len(texts)):  # a tick needs room for its label
+            if (along[index] - along[shown[-1]]) * inches > LETTER_WIDTH * (
+                len(texts[index] + texts[shown[-1]]) / 2 + 1
+            ):
+                shown.append(index)
+        axes.set_xticks([numbers[index] for index in shown], [texts[index] for index in shown])
+    else:
+        numbers = list(range(len(examples)))
+        slanted: dict = {"rotation": 30, "ha": "right"} if _count_fitting(texts, inches) < len(texts) else {}
+        axes.set_xticks(numbers, texts, **slanted)
+        axes.set_xlim(-0.5, len(numbers) - 0.5)
+    axes.set_xticks([], minor=True)
+    axes.set_xlabel(label)
+    places = {key_of(one, (x,)): number for one, number in zip(examples, numbers, strict=True)}
+    return {record.setting.name: places[key_of(record, (x,))] for record in layout.records}
