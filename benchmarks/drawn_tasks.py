@@ -119,10 +119,10 @@ def loss_at(experiment, rate, seeds, seed, longer=1):
 
 def by_grid(experiment):
     cost_at = loss_at if experiment.steps else steps_at
-    few, many = (2, 16) if experiment.engine == "numba" else (1, 4)
+    few, many, longer = (2, 16, 2) if experiment.engine == "numba" else (1, 4, 1)
     first = {rate: cost_at(experiment, rate, few, 100) for rate in RATES}
     best = [rate for rate in sorted(first, key=first.get)[:3] if first[rate] < math.inf]
-    return min(((cost_at(experiment, rate, many, 200, 2), rate) for rate in best), default=(math.inf, math.nan))
+    return min(((cost_at(experiment, rate, many, 200, longer), rate) for rate in best), default=(math.inf, math.nan))
 
 
 def by_tuner(experiment):

@@ -92,7 +92,7 @@ def weighted_mean(problem: Oracle, rows: np.ndarray) -> np.ndarray:
 def require_equal_workers(problem: object, analysis: str) -> None:
     """Refuse an analysis that knows no weights."""
     if has_weights(problem):
-        raise Unsupported(f"{analysis} for workers with weights: it needs equal workers; leave the weights out")
+        raise Unsupported(f"{analysis} for workers with weights: it needs equal workers")
 
 
 def require_weighted_words(problem: Oracle, method: str, words: Collection[str]) -> None:

@@ -123,7 +123,7 @@ NEED_EQUAL_WORKERS = {
 
 @pytest.mark.parametrize("what", NEED_EQUAL_WORKERS)
 def test_what_knows_no_weights_says_so(what):
-    with pytest.raises(vr.Unsupported, match="leave the weights out"):
+    with pytest.raises(vr.Unsupported, match=r"it needs equal workers|leave the weights out"):
         NEED_EQUAL_WORKERS[what](ridge(weights="size"))
 
 

@@ -163,7 +163,8 @@ def name_tuned_loss(measure: str) -> str:
 
 def find_in_tuned_data(tuning: PendingTuning) -> list[caveats.Caveat]:
     is_held_out = tuning.question.tuned_measure in (ACCURACY, "held_out_loss")
-    return [caveats.TUNED_ON_HELD_OUT] if is_held_out and tuning.runs.hyper and not tuning.has_given_rate else []
+    is_flattered = is_held_out and tuning.runs.hyper and not tuning.has_given_rate
+    return [*tuning.runs.caveats, *([caveats.TUNED_ON_HELD_OUT] if is_flattered else [])]
 
 
 def on_last_iterate(own: Timing, mean: Timing) -> str:

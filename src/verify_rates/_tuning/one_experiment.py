@@ -11,10 +11,11 @@ import math
 from dataclasses import asdict, replace
 from typing import cast
 
+from verify_rates._experiment.caveats import Caveat, Kind, on_no_progress
 from verify_rates._experiment.parts import as_run
 from verify_rates._experiment.record import FULL_PASS, Experiment, in_numbers, is_schedule
 from verify_rates._experiment.runs import TRIAL_RATE, missing_values
-from verify_rates._experiment.times import steps_per_round
+from verify_rates._experiment.times import name_error, steps_per_round
 from verify_rates._pricing.arrivals import FirstToFinish
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY, make_axes
 from verify_rates._pricing.settings import Choice
@@ -30,6 +31,7 @@ from verify_rates._tuning.question.reserved_names import find_clashes, rename
 from verify_rates._tuning.question.task import Task
 from verify_rates._tuning.runs.budget import tune_within_budget
 from verify_rates._tuning.runs.entrant import Entrant
+from verify_rates._tuning.runs.minimiser import find_missed_target
 from verify_rates._tuning.runs.probes import has_momentum
 from verify_rates._tuning.runs.remarks import explain_shortfall, find_doubts
 from verify_rates._tuning.runs.runner import SEARCH_SEEDS
@@ -61,26 +63,28 @@ def tune_experiment(question: TuningQuestion) -> TunedRuns:
         return asdict(replace(runs, hyper=rename(runs.hyper, own_names), run={**runs.run, **engine}))
 
     try:
-        return TunedRuns(**store_of_setup("tunings", question.setup.as_it_ran()).get(key, tune))
+        runs = TunedRuns(**store_of_setup("tunings", question.setup.as_it_ran()).get(key, tune))
     except (Unsupported, UsageError) as why:
         return TunedRuns(shortfall=str(why).rstrip("."))
+    return replace(runs, caveats=[Caveat(Kind(kind), *rest) for kind, *rest in runs.caveats])  # JSON has only lists
 
 
 def _tune_last_value(question: TuningQuestion, budget: Budget) -> TunedRuns:
     """Return the best values, with seeds that have had no part in the search."""
     entrant = _make_entrant(question, budget.measure)
     if "gamma" in question.asked.hyper:
-        choice, gamma = entrant.mildest, cast(float, question.setup.hyper["gamma"])
+        choice, gamma, has_learnt = entrant.mildest, cast(float, question.setup.hyper["gamma"]), True
     else:
-        choice, gamma = tune_within_budget(entrant, budget.steps)
+        choice, gamma, has_learnt = tune_within_budget(entrant, budget.steps)
     runner = entrant.runner.fit_to_cost(entrant.task, entrant.complete(choice), budget.steps)
     fresh = Schedules(runner, entrant.task, entrant.complete(choice)).plan_run(gamma, budget.steps, fresh=True)
     runs = TunedRuns(
         hyper={"gamma": gamma, **entrant.open_values_at(choice)},
         run={"seeds": fresh.seeds, "seed": fresh.seed, **({"engine": "numpy"} if entrant.runner.uncompiled else {})},
         has_momentum=has_momentum(entrant, choice),
+        caveats=[] if has_learnt else [on_no_progress(name_error(budget.measure))],
     )
-    # An accuracy has no default target.  And the dearest runs get no further ones for a time that nobody asked for.
+    # An accuracy has no default target.  And the longest runs get no further ones for a time that nobody asked for.
     if (
         rises(question.measure)
         or runner.seconds_of_seed(entrant.task, fresh.settings, budget.steps) > DEAR_MEASURING_SECONDS
@@ -100,6 +104,13 @@ def _tune(question: TuningQuestion) -> TunedRuns:
     entrant = _make_entrant(question, question.measure)
     if entrant.task.is_training and entrant.runner.first_error(entrant.task) <= entrant.runner.eps(entrant.task):
         raise UsageError("the start already meets the target.")
+    runs = _tune_to_target(question, entrant)
+    if entrant.task.is_large and not runs.shortfall:  # its minimiser would cost as much as the tuning
+        return runs
+    return replace(runs, caveats=find_missed_target(entrant.task, entrant.runner.eps(entrant.task)))
+
+
+def _tune_to_target(question: TuningQuestion, entrant: Entrant) -> TunedRuns:
     (link,) = entrant.plan.links
     if "gamma" in question.asked.hyper:
         tuner = Tuner(entrant, first=lambda _: cast(float, question.setup.hyper["gamma"]), is_final=True)

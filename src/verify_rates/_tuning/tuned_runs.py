@@ -9,6 +9,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from verify_rates._experiment.caveats import Caveat
 from verify_rates._experiment.record import Experiment
 from verify_rates._pricing.run_seconds import RunClock
 from verify_rates.solvers._engine.history import Setup
@@ -59,6 +60,7 @@ class TunedRuns:
     least_steps : runs that were cut have not arrived within so many.
     shortfall : why there is no time, or with a budget why there are no values.
     doubts : the warnings for which no winner may be named.
+    caveats : the other warnings, about the target or the progress of the runs.
     """
 
     steps: float = math.nan
@@ -69,6 +71,7 @@ class TunedRuns:
     shortfall: str = ""
     doubts: Sequence[str] = ()
     has_momentum: bool = False
+    caveats: Sequence[Caveat] = ()
 
     def on(self, clock: RunClock | None) -> TunedTime:
         """Return their seconds, or without a network their steps."""

@@ -10,6 +10,7 @@ from __future__ import annotations
 import math
 from dataclasses import replace
 from functools import partial
+from typing import NamedTuple
 
 from verify_rates._pricing.settings import Choice, without_batches
 from verify_rates._tuning.question.plan import LINEAR
@@ -23,6 +24,14 @@ from verify_rates.errors import UsageError
 
 RACE = 1 / 8, 1 / 3  # the shares of the budget that expensive runs get before the whole
 SURVIVORS = 4, 2, 1  # the step sizes that remain after each of these lengths
+
+
+class BestValues(NamedTuple):
+    """``has_learnt``: their runs end clearly below the first error."""
+
+    choice: Choice
+    gamma: float
+    has_learnt: bool
 
 
 def loss_within_budget(entrant: Entrant) -> tuple[float, TargetRun]:
@@ -44,7 +53,7 @@ def loss_within_budget(entrant: Entrant) -> tuple[float, TargetRun]:
     return loss, TargetRun(gamma, steps)
 
 
-def tune_within_budget(entrant: Entrant, steps: int) -> tuple[Choice, float]:
+def tune_within_budget(entrant: Entrant, steps: int) -> BestValues:
     """Return the open values and the constant step size with the least loss after exactly so many steps."""
     task, choice = entrant.task, entrant.mildest | entrant.first_values_at(entrant.mildest)
     runner = entrant.runner.fit_to_cost(task, settings := entrant.complete(choice), steps)
@@ -57,13 +66,13 @@ def tune_within_budget(entrant: Entrant, steps: int) -> tuple[Choice, float]:
     gamma = runs.tune_gamma(winner, steps) if runner.is_dear else _climb(runs, winner, steps)
     if math.isinf(error := runs.mean_final_error(gamma, steps)):
         raise UsageError(f"the runs diverge at every learning rate down to {gamma:.1g}.")
-    if not entrant.entry.open_values:
-        return choice, gamma
-    other, its_gamma = JointSearch(entrant, choice, steps, max_work=math.inf).lower_last_error(runner, gamma, middle)
-    if runner.is_dear and other != choice:  # the whole budget has the last word
-        is_better = replace(runs, settings=entrant.complete(other)).mean_final_error(its_gamma, steps) < error
-        return (other, its_gamma) if is_better else (choice, gamma)
-    return other, its_gamma
+    if entrant.entry.open_values:
+        search = JointSearch(entrant, choice, steps, max_work=math.inf)
+        other, its_gamma = search.lower_last_error(runner, gamma, middle)
+        its_runs = replace(runs, settings=entrant.complete(other))
+        if its_runs.mean_final_error(its_gamma, steps) < error:  # the whole budget has the last word
+            choice, gamma, runs = other, its_gamma, its_runs
+    return BestValues(choice, gamma, runs.has_learnt(gamma, steps))
 
 
 def _race(runs: Schedules, guess: float, lengths: tuple[int, int, int]) -> float | None:
