@@ -12,6 +12,8 @@ from verify_rates.solvers._tracing.measure import TracedMeasure
 from verify_rates.solvers._tracing.program import is_ours
 from verify_rates.solvers.words import consensus, gap, grad, mean, optimum, spread, sqnorm
 
+_ERROR_NAMES = {"distance": "squared distance", "function_gap": "function gap", "grad_norm": "squared gradient"}
+
 
 def distance(s, w, h):
     """``||x - x*||^2`` (of the mean model)."""

@@ -1,5 +1,7 @@
 """What ``rate`` and ``simulate`` read of an experiment, and what they warn of."""
 
+import re
+
 import pytest
 
 import verify_rates as vr
@@ -20,3 +22,12 @@ def test_rate_reads_the_first_measure_and_names_what_it_ignores():
 def test_a_first_arrival_between_sparse_records_gets_a_warning(caplog):
     vr.simulate(vr.Experiment("gd(lr=0.5)", "quadratic", steps=10, every=5, arrival="first"))
     assert "depends on every" in caplog.text
+
+
+def test_rate_names_its_class_of_noise_and_the_arguments_of_the_other_one():
+    e = vr.Experiment("sgd(lr=0.1)", "logistic(lam=0.01, batch=8)", workers=4)
+    bounded = vr.rate(e)
+    other = {name: float(value) for name, value in re.findall(r"(\w+)=([\d.e-]+)", bounded.assumptions[-1])}
+    at_minimiser = vr.rate(e, **other)
+    assert "also tries" in str(bounded) and "also tries" not in str(at_minimiser)
+    assert at_minimiser.floor < bounded.floor

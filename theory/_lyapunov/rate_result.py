@@ -90,6 +90,7 @@ class Rate(Answer, Brief):
     proof: Proof | None = field(default=None, repr=False, compare=False)
     checked: bool = field(default=False, kw_only=True)
     _obstacle: Obstacle = field(default=Obstacle.STEP_SIZE, kw_only=True, repr=False, compare=False)
+    _on_class: str = field(default="", kw_only=True, repr=False, compare=False)  # which one an experiment got
 
     @property
     def steps_per_round(self) -> int:
@@ -224,6 +225,8 @@ class Rate(Answer, Brief):
             yield assumption.text
         if statement.draws:
             yield f"the bound holds {statement.expectation}"
+        if self._on_class:
+            yield self._on_class
 
     def facts(self) -> Iterator[tuple[str, str]]:
         """The parts of the floor, the lower ends, and how the bound was verified."""
@@ -356,7 +359,7 @@ class Rate(Answer, Brief):
 
     def to_dict(self) -> dict[str, Any]:
         """Plain data; infinities are None."""
-        left_out = ("proof", "hyper", "checked", "_obstacle")
+        left_out = ("proof", "hyper", "checked", "_obstacle", "_on_class")
         data = {f.name: getattr(self, f.name) for f in fields(self) if f.name not in left_out}
         data = {name: None if value == math.inf else value for name, value in data.items()}
         words = {"inequality": self.inequality, "assumptions": self.assumptions} if self.ok else {}

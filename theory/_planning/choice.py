@@ -75,6 +75,8 @@ class Choices(Told):
     dtype_bits: int = 32
     given_values: tuple[str, ...] = ()  # the quantities whose values the user has listed
     charged: tuple[str, ...] = ()  # sentences on what an exchange costs
+    measure: str = ""  # the error that the target is a value of
+    take: str = ""  # the iterates at which the claim bounds it
 
     def _priced(self) -> Network:
         return priced_network(self.network, self.letters.get("n"), self.collective, self.compressor, self.dtype_bits)

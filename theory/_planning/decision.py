@@ -24,6 +24,7 @@ from typing import cast
 import numpy as np
 
 from verify_rates._support import progress as _progress
+from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.significant_digits import round_towards
 from verify_rates._support.threads import one_thread
@@ -356,6 +357,7 @@ class Task:
 
     problem: Oracle
     share: float
+    is_of_problem: bool = True  # False if its constants are those of an easier or a harder one
     _forecasts: dict[Row, Forecast] = field(default_factory=dict)
     _held_back: dict[Row, float] = field(default_factory=dict)  # step sizes that were proved
 
@@ -395,7 +397,7 @@ class Task:
     def _with(self, constants: Constants) -> Task:
         """The same task for another class.  It has guarantees, and no runs."""
         forecasts = {row: ahead._for(constants) for row, ahead in self._forecasts.items()}
-        task = Task(self.problem, self.share, forecasts)
+        task = Task(self.problem, self.share, is_of_problem=False, _forecasts=forecasts)
         vars(task)["constants"] = constants
         return task
 
@@ -441,6 +443,10 @@ class Task:
         )
         if proved.bound and proved.bound.steps_per_round != row.H:
             return Guarantee(why=f"its rate counts {proved.bound.steps_per_round} steps as a round, not {row.H}")
+        if proved.bound and self.is_of_problem:
+            fault = views._derived("_guarantees", "_FAULTS", proved.bound, row, self.problem, self._x0)
+            if fault:
+                return Guarantee(why=str(fault))
         if proved.gamma and proved.is_held_back and not is_top_k:
             self._held_back[row] = proved.gamma
         return proved

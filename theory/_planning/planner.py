@@ -22,6 +22,7 @@ import sympy as sp
 from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, is_truth, nearest, whole
+from verify_rates.solvers.measures import _ERROR_NAMES
 from verify_rates.solvers.method import _BuiltIn, get_method
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._measurements.nonlinear_links import BY_ROWS, at_own_size
@@ -68,6 +69,7 @@ MOST_STEPS = 2.0**50  # counted exactly in double precision
 SMALL_WAIT = 0.1  # of a round's compute time; longer rounds can gain no more than this
 Problem = str | Mapping[str, object] | Oracle
 STARTS = {"distance": "R2", "function_gap": "F0", "grad_norm": "G0"}  # V0 by the claim's initial measure
+TAKES = {"mean": "mean {} over all steps", "best": "least {}", "average_iterate": "{} of the averaged iterate"}
 # Objectives by which DeCo's rule picks staleness and contraction; none of them is a number of steps.
 OBJECTIVES: dict[str, Callable[[int, float], float]] = {
     "phi_A": lambda tau, delta: (
@@ -85,7 +87,8 @@ class Plan(Choices):
     def __str__(self) -> str:
         best = self.optimum
         lines = [
-            f"{self.method}: a bound of {best.seconds:.6g} s to the accuracy {self.target:g}, with {best.settings}",
+            f"{self.method}: a bound of {best.seconds:.6g} s to the target {self.target:g}, with {best.settings}",
+            self._describe_target(),
             f"These times follow from the bound {self.claim}; nothing was run.",
             f"{len(self.table)} settings were compared. Runs may rank them differently, which compare shows.",
         ]
@@ -99,6 +102,14 @@ class Plan(Choices):
                 "DeCo's rule needs a formula for the number of steps. Each DeCo line uses a different formula."
             )
         return "\n".join(lines)
+
+    def _describe_target(self) -> str:
+        """Elsewhere a target is a share of the first error, so a reader could take this one for that."""
+        name = _ERROR_NAMES.get(self.measure, f"measure {self.measure}" if self.measure else "claim's measure")
+        sentence = f"The target is an absolute value of the {TAKES.get(self.take, '{}').format(name)}"
+        if first := self.letters.get(STARTS.get(self.measure, "")):
+            return f"{sentence}, and {100 * self.target / first:.3g} % of the first {name}."
+        return f"{sentence}, and not a share of its first value."
 
     def plot(self, path: str | Path | None = None, **style: Unpack[views._Style]) -> Figure:
         """The best time for each value of the first varied quantity; also written to ``path`` if given."""
@@ -243,6 +254,8 @@ def plan(
         dtype_bits,
         listed,
         tuple(priced.charged(method, completed(method, sparsest.hyper))),
+        str(getattr(asked.measure, "__name__", asked.measure)),
+        asked.take,
     )
     vars(made)["_claim"] = asked  # a map over slower networks needs the steps of further settings
     return made

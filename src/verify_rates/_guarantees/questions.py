@@ -13,7 +13,7 @@ from typing import cast
 from verify_rates._experiment.problem_changes import option_names
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import first_step, follows_speeds, in_numbers, run, setup_of
-from verify_rates._guarantees.assumptions import Unmet, class_of
+from verify_rates._guarantees.assumptions import ClassOfRun, Unmet, class_of
 from verify_rates._guarantees.claim_bounds import MEASURES
 from verify_rates._guarantees.proofs.schedules import at_first_step
 from verify_rates._pricing.run_seconds import NETWORK_OPTIONS, RunClock, with_defaults
@@ -80,10 +80,22 @@ def _rate(rate: Function, experiment: Experiment, options: dict[str, object]) ->
     if experiment._open_rate and experiment.target != Experiment.target and not options.keys() & {"target", "rounds"}:
         warn_of_ignored("rate does not tune for the experiment's target; vr.guarantee(e).experiment is tuned for it")
     answer = cast("Rate", rate(setup.method, in_numbers(experiment, dict(experiment.hyper)), **asked | options))
-    if answer.ok or options.keys() & of_run.arguments.keys():  # then the user has chosen another class
+    if options.keys() & of_run.arguments.keys():  # the user has chosen another class
         return answer
+    if answer.ok:
+        return dataclasses.replace(answer, _on_class=_describe_other_noise(of_run))
     reason = f"{answer.why.rstrip('.')}. {describe_class(setup, answer)}. {NARROWER_CLASSES}"
     return dataclasses.replace(answer, why=reason)
+
+
+def _describe_other_noise(of_run: ClassOfRun) -> str:
+    if not (other := of_run.at_minimiser):
+        return ""
+    arguments = f"sigma2={other['sigma2']:g}, expected_smoothness={other['expected_smoothness']:g}"
+    return (
+        "this bound takes the variance of the noise at its worst point. `guarantee` also tries the noise at the "
+        f"minimiser, which may prove far fewer steps; here {arguments} asks for that"
+    )
 
 
 def _timeline(timeline: Function, experiment: Experiment, options: dict[str, object]) -> object:

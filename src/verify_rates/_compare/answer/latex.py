@@ -96,9 +96,9 @@ def _typeset_theorems(studies: Sequence[Study]) -> list[Block]:
 
 
 def _describe_missing_bound(study: Study) -> str:
-    return (
-        f"For {bound_class(study)} functions, {study.title} is left out, since we have no bound for all its parameters."
-    )
+    reason = study.origin if study.outcome is Outcome.CONTRADICTED and study.basis is Basis.RUNS else ""
+    reason = reason or "we have no bound for all its parameters"
+    return f"For {bound_class(study)} functions, {study.title} is left out, since {reason}."
 
 
 def _describe_doubt(study: Study) -> str:

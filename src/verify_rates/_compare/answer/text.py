@@ -137,7 +137,8 @@ def verdict_line(studies: Sequence[Study]) -> str:
     found = verdict(studies)
     if found == DISAGREES:
         contradicted = {_bound_name(study) for study in studies if study.objections}
-        return f"disagrees: runs contradict {counted(len(contradicted), 'bound')}"
+        has_false_premise = any(study.objections and study.basis is Basis.RUNS for study in studies)
+        return f"disagrees: {'tests' if has_false_premise else 'runs'} contradict {counted(len(contradicted), 'bound')}"
     if found == CONSISTENT:
         return "consistent: no run on a hard function lies above its bound"
     if doubtful := {_bound_name(study) for study in studies if study.is_doubtful}:

@@ -13,6 +13,7 @@ from verify_rates.checks.reports._attribution import Standing, amounts_to, is_ou
 from verify_rates.checks.reports._coverage import essentials, is_mostly_untested, what_was_tried
 from verify_rates.checks.reports._paper_letters import in_paper_letters, own_letters
 from verify_rates.checks.reports.result import Result
+from verify_rates.solvers.measures import _ERROR_NAMES
 from verify_rates.solvers.method import methods
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._symbolic.vectors.hints import Hint
@@ -21,7 +22,6 @@ from verify_rates.theory.claims import Claim
 MOST_EXPLAINED = 5  # a longer list of claims is left to the JSON report
 VISIBLY_ABOVE = 1.01  # a run above this multiple of its bound gets a sentence, even if rounding may explain it
 LOGS = f"{Hint.ALL_CLAIMS} the log of each search."
-MEASURES = {"grad_norm": "squared gradient", "function_gap": "function gap", "distance": "squared distance"}
 TAKEN = {
     "last": "the {} after the last step",
     "best": "the least {}",
@@ -129,7 +129,7 @@ def for_a_review(result: Result) -> str:
 
 def _as_read(claim: Claim) -> Iterator[str]:
     """The inequality as it was typed, if it has a usual form."""
-    measure = MEASURES.get(claim.measure) if isinstance(claim.measure, str) else None
+    measure = _ERROR_NAMES.get(claim.measure) if isinstance(claim.measure, str) else None
     if not measure or claim.take not in TAKEN or claim.relation != "<=" or claim.steps or claim.exists:
         return
     own = own_letters(claim)
