@@ -10,6 +10,8 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates._compare.answer.comparison import Comparison
+from verify_rates._compare.answer.headline import write_headline
+from verify_rates._compare.answer.races import make_races
 from verify_rates._compare.answer.result import Point
 from verify_rates._compare.trace_comparison import _take_faster_points
 from verify_rates._pricing.bandwidth_trace import read_recording
@@ -125,6 +127,20 @@ def test_the_choice_in_hindsight_is_never_slower_than_the_other_static_ones(race
         assert hindsight[place].tuned <= min(sgd[place].tuned, static[place].tuned) < math.inf
     assert [point.tuned_settings["tau"] for point in static] == [3, 5]
     assert [point.value for point in adaptive] == [0.15, 0.35]
+
+
+@pytest.mark.slow
+def test_the_winner_is_named_among_the_methods_that_were_asked_for(race):
+    def with_seconds(study, seconds):
+        times = {"tuned": seconds, "tuned_low": seconds, "tuned_high": seconds, "tuned_by_start": []}
+        return replace(study, points=[replace(point, **times) for point in study.points], doubts=[])
+
+    (sweep,) = race.sweeps
+    studies = list(map(with_seconds, sweep.studies, [8, 4, 4, 2]))
+    answer, *_, reference = write_headline(make_races([replace(sweep, studies=studies)]))
+    assert answer.startswith("DeCo-SGD is fastest in both cases, by 2.0 times")
+    assert reference == "The reference row 'Best static choice in hindsight' is another 2.0 times faster in both cases."
+    assert "in hindsight (reference)" in str(race)
 
 
 @pytest.mark.slow

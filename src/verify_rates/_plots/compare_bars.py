@@ -150,7 +150,7 @@ def _seconds(seconds: float) -> str:
 def _colours(race: Race, points: Sequence[Point]) -> list[str]:
     if race.doubts or len(points) == 1:
         return [OTHER] * len(points)
-    finish = Finish.of(points)
+    finish = Finish.of(points[: len(race.as_asked.studies)])
     leading = UNDECIDED if finish.is_undecided else FIRST
     return [leading if place in finish.first else OTHER for place in range(len(points))]
 

@@ -424,7 +424,7 @@ def study_from_data(data: Data) -> Study:
 
 def _facts_from_data(data: Data) -> Facts:
     caveats = [Caveat(**{**fields, "kind": Kind(fields["kind"])}) for fields in data["caveats"]]
-    return Facts(data["split"], data["is_loss"], caveats)
+    return Facts(data["split"], data["is_loss"], caveats, data.get("is_reference", False))
 
 
 def _trace_from_data(fields: Data) -> Trace:

@@ -45,6 +45,9 @@ class Finish(NamedTuple):
 
 def write_headline(races: Sequence[Race]) -> list[str]:
     """Return the paragraphs that open the answer.  Only the problems whose runs are not in doubt have winners."""
+    asked = [race.as_asked for race in races]
+    if len(asked[0].studies) < len(races[0].studies):
+        return [*write_headline(asked), *_describe_references([race for race in races if not race.doubts])]
     ranked = [race for race in races if not race.doubts]
     if len(ranked) == len(races) or len(races[0].studies) == 1:
         return _describe_results(races)
@@ -52,6 +55,20 @@ def write_headline(races: Sequence[Race]) -> list[str]:
         return ["These runs cannot rank the methods; see the warning below."]
     names = join_with_and([race.name for race in races if race.doubts])
     return [*_describe_results(ranked), f"That leaves out {names}, whose runs cannot rank the methods."]
+
+
+def _describe_references(races: Sequence[Race]) -> Iterator[str]:
+    """Say where a method that was only added is clearly faster than all that were asked for."""
+    cases = [pair for race in races for pair in zip(race.cases, race.as_asked.cases, strict=True)]
+    leads: dict[str, list[float]] = {}
+    for points, asked in cases:
+        if (first := fastest(points)) and min(first) >= len(asked) and fastest(asked):
+            best = min(first, key=lambda method: points[method].tuned)
+            lead = min(asked[method].tuned for method in fastest(asked)) / points[best].tuned
+            leads.setdefault(races[0].studies[best].title, []).append(lead)
+    for title, own in leads.items():
+        where = _count_cases(len(own), len(cases))
+        yield f"The reference row '{title}' is another {format_range(own, format_ratio)} times faster{where}."
 
 
 def _describe_results(races: Sequence[Race]) -> list[str]:

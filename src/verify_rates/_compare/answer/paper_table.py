@@ -44,7 +44,7 @@ def _name_network(network: Mapping[str, float]) -> list[str]:
 
 
 def _make_cell(race: Race, points: Sequence[Point], method: int) -> Cell:
-    point = points[method]
+    point, points = points[method], points[: len(race.as_asked.studies)]
     has_interval = math.isfinite(point.tuned) and point.tuned_low < point.tuned_high
     interval = format_interval(format_entry(point.tuned_low), format_entry(point.tuned_high)) if has_interval else ""
     return Cell(format_entry(point.tuned), interval, len(points) > 1 and not race.doubts and method in fastest(points))

@@ -17,7 +17,7 @@ from verify_rates._compare.answer.doubts import list_doubts
 from verify_rates._compare.answer.old_phrases import facts_of
 from verify_rates._compare.answer.result import Point, Study
 from verify_rates._compare.answer.text import Sweep, group_by_problem
-from verify_rates._compare.answer.winners import points_by_network
+from verify_rates._compare.answer.winners import count_asked, points_by_network
 from verify_rates._tuning.ranking import fastest, tied
 
 _SHARDS = re.compile(r" \(shards=\w+\)$")  # it ends the name of a problem that differs from another in its split alone
@@ -68,6 +68,12 @@ class Race:
     @property
     def name(self) -> str:
         return f"{self.problem}, {self.workers}" if self.workers else self.studies[0].problem
+
+    @property
+    def as_asked(self) -> Race:
+        """The race among the methods that the user has asked for.  They keep their indices."""
+        count = count_asked(self.studies)
+        return replace(self, studies=self.studies[:count], cases=[points[:count] for points in self.cases])
 
     @property
     def winner(self) -> int:

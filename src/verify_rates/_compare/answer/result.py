@@ -270,11 +270,13 @@ class Facts:
     ----------
     split : how the samples were dealt to the workers, as the problem's option ``shards`` names it.
     is_loss : the error is a loss, which need not fall to 0.
+    is_reference : the method was added to those that the user has asked for.  Such methods come last.
     """
 
     split: str
     is_loss: bool
     caveats: list[Caveat]
+    is_reference: bool = False
 
 
 @dataclass(frozen=True)

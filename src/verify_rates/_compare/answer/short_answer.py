@@ -183,11 +183,13 @@ def _rows_of_one_method(study: Study, points: Sequence[Point]) -> Iterator[list[
 
 def _label(study: Study) -> str:
     """Return the method's title, cut so that half of the screen stays for the numbers."""
-    return study.title if len(study.title) <= COLUMNS // 2 else f"{study.title[: COLUMNS // 2 - 3]}..."
+    title = study.title + (" (reference)" if study.facts and study.facts.is_reference else "")
+    return title if len(title) <= COLUMNS // 2 else f"{title[: COLUMNS // 2 - 3]}..."
 
 
 def _mark(race: Race, points: Sequence[Point], method: int) -> str:
     """Return the sign beside a method's time: fastest, tied, undecided, or a space."""
+    points = points[: len(race.as_asked.studies)]
     finish = Finish.of(points)
     if race.doubts or len(points) == 1 or method not in finish.first:
         return " "

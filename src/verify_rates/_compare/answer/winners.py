@@ -60,8 +60,13 @@ def points_by_network(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]
     return list(networks.values())
 
 
+def count_asked(studies: Sequence[Study]) -> int:
+    return sum(not (study.facts and study.facts.is_reference) for study in studies)
+
+
 def _describe_winners(sweeps: Sequence[Sweep], groups: Sequence[Sequence[Study]]) -> Iterator[str]:
     """Yield a sentence for each set of winners, with the networks on which it wins."""
+    groups = [group[: count_asked(group)] for group in groups]
     titles = [study.title for study in groups[0]]
     networks = [zip(*(study.points for study in group), strict=True) for group in groups]
     winners = [[(fastest(points), is_undecided(points)) for points in sweep_networks] for sweep_networks in networks]

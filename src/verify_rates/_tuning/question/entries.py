@@ -69,6 +69,7 @@ class Entry:
     buffers : the buffer sizes that the user has given to an asynchronous method.
     control : DeCo's rule, if that chooses its delay and its compression ratio on a bandwidth trace.
     is_in_hindsight : it is the tuned rival of such a rule.
+    is_reference : the user has not asked for it, so it is shown but names no winner.
     reweights : its server weighs each update by how seldom that worker arrives.
     delta : the compression ratio that was given for this method alone.
     deltas : those among which it is tuned, if several were given.
@@ -86,6 +87,7 @@ class Entry:
     reweights: bool = False
     delta: float | None = None
     deltas: tuple[float, ...] = ()
+    is_reference: bool = field(default=False, compare=False)
 
     @property
     def label(self) -> str:
@@ -344,7 +346,7 @@ def _add_static_rivals(entries: list[Entry]) -> list[Entry]:
         in_hindsight = replace(tuned, is_in_hindsight=True)
         # If the user has named the tuned method too, that becomes the rival in hindsight.
         entries = [in_hindsight if other == tuned else other for other in entries]
-        entries += [rival for rival in (static, in_hindsight) if rival not in entries]
+        entries += [replace(rival, is_reference=True) for rival in (static, in_hindsight) if rival not in entries]
     return entries
 
 
