@@ -10,8 +10,10 @@ import random
 import re
 from dataclasses import replace
 
+import numpy as np
 import pytest
 from matplotlib.colors import to_hex
+from matplotlib.figure import Figure
 
 import verify_rates as vr
 from verify_rates._experiment.costs import Cost
@@ -21,7 +23,9 @@ from verify_rates._guarantees.sweep.names import name_rivals
 from verify_rates._guarantees.sweep.record import Tuned
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.standings import group_by_case
+from verify_rates._plots.curves.colours import GREY
 from verify_rates._plots.guarantees import errors
+from verify_rates._plots.guarantees.looks import KEY_GREY
 
 pytestmark = pytest.mark.slow
 PLAIN = vr.Experiment("gd(lr=0.1)", "quadratic(n=2, d=8)", steps=4, engine="numpy")
@@ -109,7 +113,7 @@ def test_every_sweep_can_be_written(form, seed, experiment, monkeypatch, tmp_pat
     assert max(map(len, str(answers).splitlines())) <= 80 and answers._repr_html_().count("<table>") == 1
     assert all(one.latex().count("{") == one.latex().count("}") for one in captions)
     assert len(set(name_rivals(records).values())) == len({record.setting.name_of_rival for record in records})
-    assert table.markdown.count("\n| ") >= len(name_rivals(records)) + 1
+    assert table.markdown.count("\n| ") >= max(map(len, group_by_case(records).values())) + 1
 
     in_file = csv.DictReader(answers.to_csv(tmp_path / "rows.csv").read_text().splitlines())
     in_json = json.loads(answers.to_json())["rows"]
@@ -138,33 +142,45 @@ def test_every_sweep_can_be_drawn(form, is_interrupted, monkeypatch):
     """An interrupted sweep has no tuned runs."""
     answers, records = make_sweep(FORMS[form], monkeypatch, is_tuned=not is_interrupted, is_interrupted=is_interrupted)
     figure = answers.plot_errors(x="seconds" if records[0].network else "steps", caption=False)
-    looks = looks_in(figure)
-    assert list(looks) == list(name_rivals(records).values()) and len(set(looks.values())) == len(looks)
+    looks = {name: colour for name, colour in looks_in(figure).items() if colour not in (KEY_GREY, to_hex(GREY))}
+    assert len(set(looks.values())) == len(looks)
     curves = [line for axes in figure.axes for line in axes.lines if not line.get_label().startswith("_")]
     assert len(curves) == len(answers)
-    assert all(to_hex(line.get_color()) == looks[line.get_label().replace(r"\$", "$")] for line in curves)
+    assert {line.get_label().replace(r"\$", "$") for line in curves} == set(name_rivals(records).values())
+    for line in curves:
+        name = max(filter(line.get_label().replace(r"\$", "$").startswith, looks), key=len)
+        assert to_hex(line.get_color()) == looks[name]
 
     for x in ("steps", *FORMS[form]):
         entries = looks_in(answers.plot(x=x, caption=False))
-        curves_are_rivals = {name for name, _ in records[0].setting.place} == {x} - {"steps"}
-        if curves_are_rivals and len(looks) > 1:
+        if x in dict(records[0].setting.place) and len(looks) > 1:
             assert list(entries.values())[: len(looks)] == list(looks.values())
             assert all(entry.startswith(name) for entry, name in zip(entries, looks, strict=False))
+
+
+@pytest.mark.parametrize("is_interrupted", [False, True])
+@pytest.mark.parametrize("form", [form for form, over in FORMS.items() if len(over) > 1])
+def test_every_two_quantities_give_a_map(form, is_interrupted, monkeypatch):
+    answers, _ = make_sweep(FORMS[form], monkeypatch, is_tuned=not is_interrupted, is_interrupted=is_interrupted)
+    *_, y, x = FORMS[form]
+    for panel in answers.plot(x=x, y=y, caption=False).axes:
+        assert 0 < len(panel.texts) <= panel.get_xlim()[1] * panel.get_ylim()[1] + 1
 
 
 @pytest.mark.parametrize("form", ["one setting", "schedules", "a grid of values", "named networks and tasks"])
 def test_the_last_values_of_a_sweep_can_be_drawn(form, monkeypatch):
     answers, _ = make_sweep(FORMS[form], monkeypatch, is_tuned=False, is_interrupted=True, experiment=LOSS)
     panels = answers.plot(x=list(FORMS[form])[-1], caption=False).axes
-    for panel, measure in zip(panels, LOSS.measure, strict=True):
-        drawn = sorted(value for line in panel.lines for value in line.get_ydata())
+    for own, measure in zip(np.array_split(panels, 2), LOSS.measure, strict=True):
+        drawn = sorted(value for panel in own for line in panel.lines for value in line.get_ydata())
         assert drawn == sorted(answers.to_frame()[f"last_{measure}"])
 
 
-def test_a_method_has_shades_of_its_colour_on_several_networks(monkeypatch):
+def test_a_method_has_shades_of_its_colour_on_the_users_axes(monkeypatch):
     answers, _ = make_sweep(FORMS["two quantities of a network"], monkeypatch)
-    of_errors, of_times = looks_in(answers.plot_errors(caption=False)), looks_in(answers.plot(x="latency"))
-    assert {name: of_times[f"{name}, bandwidth 1 Mbit/s"] for name in of_errors} == of_errors
+    axes = Figure().subplots()
+    of_errors, of_times = looks_in(answers.plot_errors(caption=False)), looks_in(answers.plot(x="latency", ax=axes))
+    assert {name: of_times[f"{name}, bandwidth 1 Mbit/s"] for name in ("SGD", "Local SGD")}.items() <= of_errors.items()
     assert len(set(list(of_times.values())[:4])) == 4
 
 

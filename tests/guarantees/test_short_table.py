@@ -63,7 +63,7 @@ def test_only_a_clear_lead_wins(second, headline, cells, standings, make_sweep):
     answers = make_sweep(TIMED, TWO, [10, second])
     lines = lines_of(answers)
     assert lines[0] == f"In tuned runs, {headline}."
-    assert lines[5].startswith(f"a {cells[0]} ") and lines[6].startswith(f"b {cells[1]} ")
+    assert lines[4].startswith(f"a {cells[0]} ") and lines[5].startswith(f"b {cells[1]} ")
     assert list(answers.to_frame()["standing"]) == standings and list(answers.to_frame()["label"]) == ["a", "b"]
 
 
@@ -71,7 +71,7 @@ def test_after_a_tie_the_headline_says_how_far_the_last_is_behind(make_sweep):
     over = {"method": {"a": "gd", "b": "sgd", "c": "local_sgd(H=1)"}}
     lines = lines_of(make_sweep(PLAIN, over, [752, 769, 2018], [8700, 8600, math.inf]))
     assert lines[0] == "In tuned runs, a and b tie in rounds; c needs 2.7 times as many."
-    assert lines[4:] == [
+    assert lines[3:] == [
         "rounds kbit proved rounds",
         "a 752= 752= 8,700",
         "b 769= 769= 8,600",
@@ -84,7 +84,7 @@ def test_methods_are_compared_on_each_graph(make_sweep):
     over = {"method": {"a": "gossip_sgd", "b": "gradient_tracking"}, "topology": ["ring", "complete"]}
     lines = lines_of(make_sweep(PLAIN, over, [5925, 234, 280, 80]))
     assert lines[0] == "In tuned runs, b needs 2.9 to 21 times fewer rounds."
-    assert lines[4:7] == ["topology ring complete", "rounds a 5,925 (21) 234 (2.9)", "b 280* 80*"]
+    assert lines[3:6] == ["topology ring complete", "rounds a 5,925 (21) 234 (2.9)", "b 280* 80*"]
 
 
 def test_two_hyper_parameters_give_a_grid_for_the_runs_and_for_the_bound(make_sweep):
@@ -109,11 +109,37 @@ def test_among_tied_runs_the_details_name_the_best_bound(make_sweep):
     assert "10 steps (9 steps to 10 steps)" in details
 
 
-def test_of_the_remarks_on_a_bound_only_the_reason_is_in_the_short_answer(make_sweep):
+def test_beside_an_order_the_remarks_on_a_bound_are_only_in_the_details(make_sweep):
     caveats = [Caveat(Kind.BOUND, "no bound: the reason"), Caveat(Kind.BOUND, "a remark")]
-    answers = make_sweep(PLAIN, TWO, [10, 20], caveats=caveats)
-    assert "No bound: the reason." in str(answers) and "A remark." not in str(answers)
-    assert "A remark." in answers.details()
+    ranked = make_sweep(PLAIN, TWO, [10, 20], caveats=caveats)
+    assert "reason" not in str(ranked) and "No bound: the reason.\nA remark." in ranked.details()
+    alone = make_sweep(PLAIN, {"seed": [0]}, [10], caveats=caveats)
+    assert "No bound: the reason." in str(alone) and "A remark." not in str(alone)
+
+
+def test_the_headline_says_what_each_quantity_gains_and_where(make_sweep):
+    e = TIMED.replace(method="dd_ef_sgd")
+    over = {"compressor": ["topk:25%", "identity"], "tau": [3, 0], "latency": ["1ms", "1s"], "bandwidth": [1e6, 1e9]}
+    seconds = [[100, 30, 120, 40], [100, 30, 150, 120], [700, 30, 840, 40], [700, 30, 900, 120]]
+    headline = " ".join(str(make_sweep(e, over, [one for own in seconds for one in own])).split("\n\n")[0].split())
+    assert headline == (
+        "In tuned runs, topk:25% gains 7.0 times over identity at bandwidth=1Mbit/s; "
+        "tau=3 gains 3.0 times over tau=0 at latency=1s, bandwidth=1Gbit/s."
+    )
+
+
+@pytest.mark.parametrize(
+    ("steps", "headline"),
+    [
+        ([80, 20, 21], "H=4 gains 4.0 times over H=1"),
+        ([20, 80, 40], "H=1 gains 2.0 times over H=8"),
+        ([(math.nan, math.nan, 500), 20, 21], "H=4 beats H=1"),
+        ([(30, 19, math.inf), 20, 21], "the seeds do not decide between H=1, H=4 and H=8"),
+    ],
+)
+def test_a_gain_needs_a_clear_lead_over_the_baseline(steps, headline, make_sweep):
+    answers = make_sweep(TIMED.replace(method="local_sgd"), {"H": [1, 4, 8]}, steps)
+    assert lines_of(answers)[0] == f"In tuned runs, {headline}."
 
 
 @pytest.mark.parametrize(("sigma2", "is_short"), [(1e-6, True), (1e3, False)])
