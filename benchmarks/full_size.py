@@ -1,7 +1,7 @@
 """The field's usual experiments, each beside a plain script: python benchmarks/full_size.py FOLDER [JOB ...]
 
 FOLDER has the four files of Fashion-MNIST.  Each job and each script runs in a new process, on one thread and with no
-results in its cache.  All take about a quarter of an hour.  It fails if a ratio exceeds twice its aim.
+results in its cache.  All take about twenty minutes.  It fails if a ratio exceeds twice its aim.
 """
 
 import argparse
@@ -33,11 +33,15 @@ JOBS = {
     "given": Job("neural", "mlp given 20 fedavg scaffold topk", BOTH),
     "open": Job("neural", "mlp open 10 fedavg scaffold", BOTH),
     "yogi_randk": Job("neural", "mlp given 20 fedavg fedyogi randk", BOTH),
-    "network": Job("neural", "network given 20 fedavg scaffold", {"cpu_seconds": 2}),
-    "softmax": Job("softmax", "", {"verdict_seconds": 0.6, "cpu_seconds": 3}),
+    "network": Job("neural", "network given 20 fedavg scaffold", {"cpu_seconds": 1.5}),
+    "softmax": Job("softmax", "", {"verdict_seconds": 0.6, "cpu_seconds": 1.5}),
+    "column": Job("dense", "column", {"cpu_seconds": 1, "figure_seconds": 0.1}),
     # These two were chosen before the engine was written, and it was not profiled on them.
     "cnn": Job("neural", "cnn given 10 fedadam fedprox", {}),
     "tokens": Job("neural", "tokens given 15 fedavg qsgd", {}),
+    # And these two before the register tiles.
+    "binary": Job("dense", "binary", {"cpu_seconds": 2}),
+    "features": Job("dense", "features", {"cpu_seconds": 2}),
 }
 
 
@@ -62,7 +66,7 @@ def compare(name, job, folder):
     print(name)
     is_tolerated = True
     for key in (key for key in ours if key != "results"):
-        theirs = plain.get(key, plain["cpu_seconds"])  # a script has no verdicts, so its whole time counts
+        theirs = plain.get(key, plain["cpu_seconds"])  # a script has no such parts, so all its time counts
         ratio, aim = ours[key] / theirs, job.aims.get(key)
         print(f"  {key}: {ours[key]:.0f} / {theirs:.0f} = {ratio:.2f}" + (f" (aim {aim:g})" if aim else ""))
         is_tolerated &= aim is None or ratio <= TOLERATED * aim

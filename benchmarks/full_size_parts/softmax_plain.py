@@ -82,12 +82,12 @@ class Task:
         return np.mean(scores.reshape(-1, len(models), CLASSES).argmax(axis=2) == self.test_labels[:, None])
 
 
-def earliest(curve):
+def earliest(curve, target=TARGET):
     """Return the first round that has not failed the rule, and whether it has passed."""
     for k, accuracy in enumerate(curve):
         further = (k + 1) // 2
         window = curve[k : k + further + 1]
-        if accuracy >= TARGET and (len(window) <= further or np.mean(window) >= TARGET):
+        if accuracy >= target and (len(window) <= further or np.mean(window) >= target):
             return k, len(window) > further
     return len(curve), False
 

@@ -34,7 +34,8 @@ def with_products(plan: Plan, engine: str | ModuleType, dtype: object) -> Plan:
     if engine not in ("auto", "numpy", "numba") or getattr(dtype, "__name__", str(dtype)) not in ("None", "float64"):
         return plan
     if _offers(plan, "_suits_tiles"):
-        is_long = plan.steps > 1 and plan.steps * step_work(plan, 1).samples >= len(vars(plan.problem)["y"])
+        passes = plan.steps * step_work(plan, 1).samples / len(vars(plan.problem)["y"])
+        is_long = plan.steps > 1 and (passes >= 1 or may_be_rough())
         products = "float32" if is_long and dtype is None and _tolerates_float32(plan) else "float64"
         return replace(plan, products=products) if is_long else plan  # a short run would not repay the conversion
     is_on_arrays = engine != "numba" and prefers_arrays(plan)
