@@ -112,13 +112,16 @@ def extrapolate_arrival(steps: np.ndarray, errors: np.ndarray, eps: float) -> fl
 
 
 def has_spikes(errors: np.ndarray) -> bool:
-    """Return whether some error of the second half lies far above the usual ones.
+    """Return whether some error lies far above both an earlier one and the usual later ones.
 
-    >>> has_spikes(np.r_[np.ones(50), 40, np.ones(9)]), has_spikes(0.5 ** np.arange(60))
+    Early spikes count too.  Such a run is chaotic, so with other rounding they may never end.
+
+    >>> has_spikes(np.r_[90, np.ones(10), 40, np.ones(48)]), has_spikes(0.5 ** np.arange(60))
     (True, False)
     """
     _, *later = _medians_of_thirds(errors)
-    return bool(errors[len(errors) // 2 :].max() > FAR_ABOVE * max(later) > 0)
+    levels = np.maximum(np.minimum.accumulate(errors), max(later))
+    return bool(levels.min() > 0 and (errors > FAR_ABOVE * levels).any())
 
 
 def is_rising(errors: np.ndarray) -> bool:
