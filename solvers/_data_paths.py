@@ -111,9 +111,18 @@ def idx_files_in(path: str, *, yields_to_tables: bool = False) -> list[str]:
     sets = {folder: files for folder in folders if (files := _idx_files_among(entries_in(folder)))}
     if not sets or (yields_to_tables and any(map(_may_be_a_table, filter(os.path.isfile, entries)))):
         return []
-    if len(sets) > 1 and (raw := os.path.join(path, "raw")) not in sets:
+    if own := sets.get(os.path.join(path, "raw")):
+        return own
+    # One set may be spread over several folders, as when each file was unpacked into its own.
+    names = [name for files in sets.values() for name in {_part_of_set(file) for file in files}]
+    if len(set(names)) < len(names):
         raise UsageError(f"{path} has IDX files in {join_with_and(list(sets)[:4])}; give one of these folders.")
-    return sets[raw] if len(sets) > 1 else next(iter(sets.values()))
+    return [file for files in sets.values() for file in files]
+
+
+def _part_of_set(file: str) -> tuple[str, ...]:
+    name = IDX_NAME.fullmatch(os.path.basename(file).lower())
+    return name.group("part", "kind") if name else ()
 
 
 def _idx_files_among(entries: list[str]) -> list[str]:

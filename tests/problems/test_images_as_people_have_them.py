@@ -53,6 +53,13 @@ def test_two_sets_under_one_root_are_named(tmp_path):
         get_data(tmp_path)
 
 
+def test_each_file_may_lie_in_a_folder_of_its_own(tmp_path):
+    for file in list(write(tmp_path / "packed").iterdir()):
+        (tmp_path / file.name).mkdir()
+        file.rename(tmp_path / file.name / file.name)
+    assert np.array_equal(get_data(tmp_path).y, LABELS)
+
+
 def test_one_hot_labels_are_classes(tmp_path):
     assert np.array_equal(get_data(write(tmp_path, labels=np.eye(4)[LABELS])).y, LABELS)
 
