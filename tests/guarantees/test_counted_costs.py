@@ -144,7 +144,7 @@ def test_a_factor_of_two_is_found_and_named(monkeypatch, name, factor):
 @pytest.mark.parametrize("collective", COLLECTIVES)
 def test_every_collective_is_tested(collective, compressor):
     runs = runs_of("ef_sgd" if compressor else "gd", n=8, compressor=compressor, collective=collective)
-    assert costs.find_fault(runs) == "" and not list(costs.name_untested(runs))
+    assert costs.find_fault(runs) == "" and not costs.list_untested(runs)
 
 
 def test_a_fault_within_a_collective_is_found(monkeypatch):
@@ -211,3 +211,40 @@ def test_every_network_of_a_sweep_and_of_a_later_question_is_tested(monkeypatch)
 
     answer = vr.guarantee(experiment(latency=0))
     assert answer.verdict == "passed" and math.isinf(answer.time_to(network={"latency": "1s"})["proved_seconds"])
+
+
+@pytest.mark.slow
+def test_the_details_name_what_is_not_tested():
+    sentence = "The seconds of a step are not tested"
+    assert "not tested against" not in str(vr.guarantee(experiment()))
+    assert sentence in str(vr.guarantee(experiment(link="blocking")))
+    assert sentence in vr.guarantee(experiment(link="blocking"), over={"latency": ["1ms", "1s"]}).details()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("name", "latency"), [("latency", "31ms"), ("bits without a network", "32ms")])
+def test_compare_withholds_a_mispriced_bound(monkeypatch, name, latency):
+    """Each case has its own network, since a comparison is cached."""
+    unit, plant, *_ = FAULTS[name]
+    plant(monkeypatch, Fraction(1, 2))
+    (study,) = vr.compare([experiment(latency=latency).replace(steps=None, seeds=3)], jobs=1).studies
+    assert study.outcome == "contradicted" and study.finding.endswith(unit)
+    assert math.isnan(study.points[0].bound)
+
+
+SENDS_TWICE = [False]
+
+
+@pytest.mark.slow
+def test_a_step_that_has_changed_since_its_runs_is_not_accused(monkeypatch):
+    gd = get_method("gd")
+
+    @vr.method(state=gd.state, hyper=gd.hyper)
+    def reads_a_global(s, w, h, t):
+        x = s.x - h.gamma * vr.mean(w, vr.grad(w, s.x))
+        return gd.state(x - h.gamma * vr.mean(w, vr.grad(w, x)) if SENDS_TWICE[0] else x)
+
+    answer = vr.guarantee(experiment().replace(method=reads_a_global, lr=0.3))
+    before = answer.time_to(network={"latency": "1s"})["proved_seconds"]
+    monkeypatch.setitem(globals(), "SENDS_TWICE", [True])
+    assert answer.time_to(network={"latency": "1s"})["proved_seconds"] == before < math.inf

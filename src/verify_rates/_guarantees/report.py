@@ -13,6 +13,7 @@ from verify_rates._experiment.times import is_of_mean_model, name_error
 from verify_rates._guarantees.claim_bounds import name_bound
 from verify_rates._guarantees.compared_errors import of_accuracy
 from verify_rates._guarantees.given_rates import SINGLE_RUN, find_spread
+from verify_rates._guarantees.premises.costs import list_untested
 from verify_rates._guarantees.result import Guarantee
 from verify_rates._guarantees.timing import STAYS, Timing
 from verify_rates._guarantees.verdict import Verdict
@@ -241,8 +242,14 @@ def describe_theorems(answer: Guarantee) -> str:
     return paragraphs(*texts)
 
 
+def name_untested(answer: Guarantee) -> Iterator[str]:
+    """Name the proved costs that have no second count."""
+    if answer._leading.ok and answer.history.setup and (units := list_untested(answer.history)):
+        yield f"The {join_with_and(units)} of a step are not tested against a second count."
+
+
 def describe_in_full(answer: Guarantee) -> str:
-    return paragraphs(opening(answer), [describe_theorems(answer)])
+    return paragraphs(opening(answer), [describe_theorems(answer), *name_untested(answer)])
 
 
 def cell_of_run(answer: Guarantee) -> str:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple, cast
 
@@ -17,7 +17,6 @@ from verify_rates._guarantees.premises.stopwatch import Stopwatch, is_steady
 from verify_rates._pricing.axes import BANDWIDTH, LATENCY
 from verify_rates._pricing.run_seconds import RunClock, with_renewed_defaults
 from verify_rates._pricing.workload import DEFAULT_COMPUTE
-from verify_rates._support.lists import join_with_and
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._step_inspection import every_word
@@ -144,10 +143,10 @@ def find_fault(history: History, clock: RunClock | None = None, changed: Network
     return ""
 
 
-def name_untested(history: History) -> Iterator[str]:
-    """Name the units in which a factor of 2 could pass."""
+def list_untested(history: History) -> list[str]:
+    """Return the units in which a factor of 2 could pass."""
     with suppress(Unsupported, UsageError):
         clock = clock_of_runs(history)
         tested = {one.unit for one in compare_runs(history, clock) if one.is_sharp}
-        if untested := [unit for unit in ("rounds", "bits", "seconds")[: 3 if clock else 2] if unit not in tested]:
-            yield f"the {join_with_and(untested)} of a step are not tested against a second count"
+        return [unit for unit in ("rounds", "bits", *(["seconds"] if clock else [])) if unit not in tested]
+    return []

@@ -65,9 +65,14 @@ def _of_further_term(stated: Premises, setup: Setup) -> Iterator[str]:
             yield f"the bound assumes other constants of the term {name} than its L = {term.L:g} and mu = {term.mu:g}"
 
 
-def require_true_costs(setup: Setup, network: costs.Network, cost_after: Callable[[float], Cost]) -> None:
-    """Test what an answer charges for so many steps against the exchanges that the step makes."""
-    require_no_fault(one.fault for one in costs.compare(setup, network, cost_after))
+def require_true_costs(setup: Setup, network: costs.Network, cost_after: Callable[[float], Cost]) -> set[str]:
+    """Test what an answer charges for so many steps against the exchanges that the step makes.
+
+    Return the units in which a factor of 2 would have been found.
+    """
+    comparisons = costs.compare(setup, network, cost_after)
+    require_no_fault(one.fault for one in comparisons)
+    return {one.unit for one in comparisons if one.is_sharp}
 
 
 def require_true_letters(letters: Mapping[str, float | None], setup: Setup, *, per_worker: bool) -> None:

@@ -37,7 +37,8 @@ def is_steady(network: Mapping[str, object]) -> bool:
         _read_speeds(network.get("compute", 0))
     except UsageError:  # a distribution
         return False
-    return network.keys() <= TIMED and not isinstance(network.get("bandwidth"), BentBandwidth)
+    given = {name for name, value in network.items() if value is not None and (name, value) != ("link", "fifo")}
+    return given <= TIMED and not isinstance(network.get("bandwidth"), BentBandwidth)
 
 
 def _read_speeds(given: object) -> list[float]:
