@@ -9,7 +9,6 @@ from matplotlib.figure import Figure
 from verify_rates._guarantees.explanation.result import Explanation, Explanations, roughly
 from verify_rates._plots import canvas, figures
 from verify_rates._plots.history import check_format
-from verify_rates._support.plain_data import no_formula
 
 REST = "not explained"
 WIDTH, BAR_HEIGHT, MARGIN = 4.2, 0.13, 0.7  # inches
@@ -20,6 +19,7 @@ def explanation_figure(result: Explanation | Explanations, path: str | Path | No
     """Draw a group of bars for each cause.  On the logarithmic axis, those of a setting add up to its ratio."""
     check_format(path)
     settings = {"": result} if isinstance(result, Explanation) else result
+    labels = {} if isinstance(result, Explanation) else result._labels
     names = [*dict.fromkeys(cause.name for one in settings.values() for cause in one.causes), REST]
     group = len(settings) + 1  # bars, with a gap
     with figures.context(canvas.settings("neurips", wide=False)):
@@ -27,7 +27,7 @@ def explanation_figure(result: Explanation | Explanations, path: str | Path | No
         for number, (setting, one) in enumerate(settings.items()):
             factors = {cause.name: cause.factor for cause in one.causes} | {REST: one.unexplained}
             places = [group * names.index(name) + number for name in factors]
-            label = no_formula(f"{setting}: proved/tuned = {roughly(one.ratio)}".removeprefix(": "))
+            label = f"{labels.get(setting, '')}: proved/tuned = {roughly(one.ratio)}".removeprefix(": ")
             bars = axes.barh(places, [factor - 1 for factor in factors.values()], height=1, left=1, label=label)
             axes.bar_label(bars, list(map(roughly, factors.values())), padding=2, size="small")
         axes.set_yticks([group * (place + 0.5) - 1 for place in range(len(names))], names)

@@ -111,6 +111,7 @@ class Explanations(_Shown, dict[str, Explanation]):
 
     def __init__(self) -> None:
         self.refusals: dict[str, str] = {}
+        self._labels: dict[str, str] = {}  # as the sweep's figures have them
 
     def to_dict(self) -> dict[str, object]:
         """Plain data."""
