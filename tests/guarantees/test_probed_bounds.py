@@ -1,7 +1,6 @@
-"""A hopeless bound on the last iterate is refined only for its reader, and a limit of work loses no proof."""
+"""A bound on the last iterate is searched only if it can win or is read, and a limit of work loses no proof."""
 
 import copy
-import math
 import pickle
 from dataclasses import replace
 
@@ -9,9 +8,11 @@ import pytest
 
 import verify_rates as vr
 from verify_rates._guarantees import tuned_bound
+from verify_rates._guarantees.covered_run import leading_rate
 from verify_rates._guarantees.proofs.probe import Probe
 from verify_rates.solvers.methods.gd import gd
 from verify_rates.theory._lyapunov.proof.rate_program import RateProgram
+from verify_rates.theory._lyapunov.to_target import ToTarget
 from verify_rates.theory._sdp import work_limit
 
 pytestmark = pytest.mark.slow
@@ -33,12 +34,27 @@ def test_only_a_reader_waits_for_the_bound_and_gets_that_of_the_full_search(expe
         copies = [copy.deepcopy(answer), pickle.loads(pickle.dumps(answer))]
 
     monkeypatch.setenv("VERIFY_RATES_CACHE", str(tmp_path))
-    monkeypatch.setattr(tuned_bound, "HOPELESS", math.inf)
+    monkeypatch.setattr(tuned_bound._Search, "probe", lambda *_: None)
     full = vr.guarantee(experiment)
     assert full._probe is None and full.rate.floor != answer._probe.rough.floor
     for one in (answer, *copies, replace(answer)):
         assert one.rate.floor == full.rate.floor and one.bound.tolist() == full.bound.tolist()
     assert checks.to_dict()["runs"]["latency=2s"]["guarantee"]["rate"]["floor"] == full.rate.floor
+
+
+@pytest.mark.exhaustive(in_ci=["0.01-0.1", "0.3-0.01"])
+@pytest.mark.parametrize("sigma2", [0.01, 0.1, 1, 10])
+@pytest.mark.parametrize("mu", [0.01, 0.05, 0.1, 0.3])
+def test_no_last_iterate_that_one_solve_rules_out_would_have_won(mu, sigma2, monkeypatch):
+    setup = vr.simulate("gd", f"quadratic(n=1, d=2, mu={mu}, sigma2={sigma2})", {"gamma": 0.1}, steps=1).setup
+
+    def leader():
+        bounds = tuned_bound.tuned_bound(setup, "function_gap", 0.1, open_names=["gamma"], leading_only=True)
+        return bounds.hyper, bounds.last is None, leading_rate(setup, bounds, 0.1)[1]
+
+    with_test = leader()
+    monkeypatch.setattr(ToTarget, "is_out_of_reach", lambda *_: False)
+    assert with_test == leader()
 
 
 def test_a_verdict_that_the_mean_leaves_open_gets_the_full_search(experiment):

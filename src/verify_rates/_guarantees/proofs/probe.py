@@ -1,7 +1,7 @@
 """A rough bound on the last iterate, which is refined when a user reads it.
 
-Where the bound on the mean gives the verdict and the time, the last iterate often has a floor far above the target.
-The full search would lower that floor a little, and take longer than all other proofs together.
+Where the bound on the mean gives the verdict and the time, no table shows the last iterate.
+Its full search would lower the floor a little, and take longer than all other proofs together.
 """
 
 from __future__ import annotations
