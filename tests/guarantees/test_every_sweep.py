@@ -19,7 +19,6 @@ import verify_rates as vr
 from verify_rates._experiment.costs import Cost
 from verify_rates._guarantees.result import Guarantees
 from verify_rates._guarantees.sweep import caption, latex, rows, text
-from verify_rates._guarantees.sweep.names import name_rivals
 from verify_rates._guarantees.sweep.record import Tuned
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.standings import group_by_case
@@ -112,7 +111,7 @@ def test_every_sweep_can_be_written(form, seed, experiment, monkeypatch, tmp_pat
         assert not re.search(r"\b(nan|inf|None)\b|at 0x", output), output
     assert max(map(len, str(answers).splitlines())) <= 80 and answers._repr_html_().count("<table>") == 1
     assert all(one.latex().count("{") == one.latex().count("}") for one in captions)
-    assert len(set(name_rivals(records).values())) == len({record.setting.name_of_rival for record in records})
+    assert len(set(answers.to_frame()["label"])) == len({record.setting.name_of_rival for record in records})
     assert table.markdown.count("\n| ") >= max(map(len, group_by_case(records).values())) + 1
 
     in_file = csv.DictReader(answers.to_csv(tmp_path / "rows.csv").read_text().splitlines())
@@ -146,7 +145,7 @@ def test_every_sweep_can_be_drawn(form, is_interrupted, monkeypatch):
     assert len(set(looks.values())) == len(looks)
     curves = [line for axes in figure.axes for line in axes.lines if not line.get_label().startswith("_")]
     assert len(curves) == len(answers)
-    assert {line.get_label().replace(r"\$", "$") for line in curves} == set(name_rivals(records).values())
+    assert {line.get_label().replace(r"\$", "$") for line in curves} == set(answers.to_frame()["label"])
     for line in curves:
         name = max(filter(line.get_label().replace(r"\$", "$").startswith, looks), key=len)
         assert to_hex(line.get_color()) == looks[name]

@@ -148,9 +148,9 @@ def test_a_map_names_the_first_setting_of_each_network(sweep):
 
 def test_a_table_has_grouped_heads_and_one_line_for_each_rival(sweep, tmp_path):
     column, page, spread = sweep.latex(), sweep.latex(width="page"), sweep.latex(width="page", intervals=True)
-    assert page.count("latency") == page.count("bandwidth") == 1 and page.count(r"\multicolumn{3}{c}") == 2
+    assert page.count("latency") == page.count("bandwidth") == 1 and page.count(r"\multicolumn{3}{c}{1") == 2
     assert page.count(r"{top-25\,\%, $\tau = 3$} &") == 2 and page.index("tuned runs") < page.index("proved")
-    assert page.count(r"\\") == 2 + 2 * 7 and spread.count("--") == 36 and "--" not in page
+    assert page.count(r"\\") == 3 + 2 * 7 and spread.count("--") == 36 and "--" not in page
     assert ["intervals" in sweep.caption(of="latex", intervals=one) for one in (None, True)] == [False, True]
     body = rf"\noindent{column}\onecolumn\noindent{page}\par\noindent{spread}"
     assert "Overfull" not in compiled(rf"{TWO_COLUMNS}\begin{{document}}{body}\end{{document}}", tmp_path)

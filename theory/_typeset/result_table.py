@@ -23,7 +23,7 @@ LABEL_WIDTH, HEADER_WIDTH, GAP = 80, 40, 6
 WIDTHS = {"column": 230, "page": 480}  # ICML has 235 and 488
 NARROW_SIGN, USUAL_SIGN, WIDE_SIGN, WIDEST_SIGN = 3.3, 4.8, 7.3, 9.5
 MISSING = "--"
-RULE = r"\def\spanrule{\leaders\hrule height 2.6pt depth -2.3pt\hfill\kern0pt}"  # shows the columns of a group
+WIDEST_GAP, LINE_SPREAD = 12, 1.1
 COMMENT_WIDTH = 100  # characters
 BOLD, SCRIPT = 1.1, 0.85  # relative widths
 
@@ -89,8 +89,9 @@ def typeset_table(sections: Sequence[Section], width: float = COLUMN_WIDTH) -> W
     for section in sections:
         for shown in _fold(section, columns):
             lines += _typeset_block(section, shown, columns)
-    rule = RULE if any(section.groups for section in sections) else ""
-    opening = rf"{{\small\setlength{{\tabcolsep}}{{{GAP / 2:g}pt}}{rule}\begin{{tabular}}{{@{{}}l{'r' * columns}@{{}}}}"
+    gap = min(WIDEST_GAP, GAP + int(max(0, _find_spare_room(sections, columns, width)) / columns))
+    spacing = rf"\setlength{{\tabcolsep}}{{{gap / 2:g}pt}}\renewcommand{{\arraystretch}}{{{LINE_SPREAD}}}"
+    opening = rf"{{\small{spacing}\begin{{tabular}}{{@{{}}l{'r' * columns}@{{}}}}"
     latex = "\n".join([opening, *lines, r"\hline", r"\end{tabular}}"])
     return Written(latex, "\n\n".join(map(_as_markdown, sections)))
 
@@ -189,18 +190,19 @@ def _list_widths(section: Section, shown: range) -> list[float]:
     return list(widths.values())
 
 
-def _columns_that_fit(sections: Sequence[Section], width: float) -> int:
-    """Among the numbers that need equally few blocks, the least one fills them most evenly."""
+def _find_spare_room(sections: Sequence[Section], columns: int, width: float) -> float:
     titles = [_title_row(one, head.title) for one in sections for head in (one, *one.groups)]
     rows = [*titles, *(row for section in sections for row in section.rows)]
-    room = width - max(_width_of_line(line, row) for row in rows for line in _break_label(row))
+    of_labels = max(_width_of_line(line, row) for row in rows for line in _break_label(row))
+    blocks = [_list_widths(section, shown) for section in sections for shown in _fold(section, columns)]
+    return width - of_labels - sum(map(max, itertools.zip_longest(*blocks, fillvalue=0)))
 
-    def count_blocks(columns: int) -> float:
-        blocks = [_list_widths(section, shown) for section in sections for shown in _fold(section, columns)]
-        needed = sum(map(max, itertools.zip_longest(*blocks, fillvalue=0)))
-        return len(blocks) if needed <= room or columns == 1 else math.inf
 
-    return min(range(1, max(len(section.header) for section in sections) + 1), key=count_blocks)
+def _columns_that_fit(sections: Sequence[Section], width: float) -> int:
+    """Among the numbers that need equally few blocks, the least one fills them most evenly."""
+    counts = range(1, max(len(section.header) for section in sections) + 1)
+    fitting = [columns for columns in counts if _find_spare_room(sections, columns, width) >= 0] or [1]
+    return min(fitting, key=lambda columns: sum(len(_fold(section, columns)) for section in sections))
 
 
 def _title_row(section: Section, title: str) -> Row:
@@ -211,8 +213,10 @@ def _typeset_block(section: Section, shown: range, columns: int) -> Iterator[str
     yield r"\hline"
     for depth, head in enumerate(section.groups):
         names = [(len(span), prose_in_latex(head.names[span[0]])) for span in section.list_spans(depth, shown)]
-        spans = (rf"\multicolumn{{{count}}}{{c}}{{\spanrule\ {name} \spanrule}}" for count, name in names)
-        yield " & ".join([f"{{{prose_in_latex(head.title)}}}", *spans]) + r" \\"
+        spans = (rf"\multicolumn{{{count}}}{{c}}{{{name}}}" for count, name in names)
+        yield " & ".join([f"{{{prose_in_latex(head.title)}}}", *spans]) + r" \\[-9pt]"
+        # Unlike \cline, these rules leave a gap between two groups.
+        yield " & ".join(["", *(rf"\multicolumn{{{count}}}{{c}}{{\hrulefill}}" for count, _ in names)]) + r" \\[-2pt]"
     header = [list(map(prose_in_latex, _break_header(section.header[index]))) for index in shown]
     yield from _typeset_row(_title_row(section, section.title), header)
     for number, row in enumerate(section.rows):

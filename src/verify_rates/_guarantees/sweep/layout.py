@@ -140,7 +140,8 @@ class Layout:
 
     def _choose_columns(self, quantities: Quantities) -> Quantities:
         """Fill the width as far as possible.  Later quantities, such as those of the network, go across first."""
-        options = [some for size in (1, 2) for some in itertools.combinations(quantities, size)]
+        sizes = (1, 2) if len(quantities) > 2 else (1,)  # two quantities give a plain grid
+        options = [some for size in sizes for some in itertools.combinations(quantities, size)]
         fitting = [some for some in options if self.count(some) <= MOST_COLUMNS]
         return max(reversed(fitting), key=self.count) if fitting else quantities[-1:]
 

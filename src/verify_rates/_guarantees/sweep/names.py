@@ -10,7 +10,7 @@ from verify_rates._experiment.problem_changes import PREFIX
 from verify_rates._experiment.times import describe_target, format_target, name_error
 from verify_rates._experiment.varied_values import AMOUNTS, format_amount
 from verify_rates._guarantees.sweep.record import Record
-from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
+from verify_rates._guarantees.sweep.remarks import shared_by_all
 from verify_rates._pricing.number_formats import format_number
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import counted, either, join_with_and
@@ -68,21 +68,6 @@ def name_last_value(measure: str, records: Sequence[Record]) -> str:
 
 def format_last_value(measure: str, value: float) -> str:
     return f"{100 * value:.1f}" if rises(measure) else f"{value:#.4g}".removesuffix(".")
-
-
-def name_rivals(records: Sequence[Record]) -> dict[str, str]:
-    """Return the name of each rival in a paper, by its name as it was typed."""
-    rivals = {name_of_rival(record): record for record in records}
-    names = {}
-    for typed, record in rivals.items():
-        own = [name for name in record.setting.labels if name not in dict(record.setting.place)]
-        names[typed] = ", ".join(name_value(name, record, records) for name in own) or record.title
-    return names if len(set(names.values())) == len(names) else {typed: without_folders(typed) for typed in names}
-
-
-def name_place(record: Record, records: Sequence[Record], left_out: Collection[str] = ()) -> list[str]:
-    """Name the task and the network of a setting, as far as the sweep varies them."""
-    return [name_value(name, record, records) for name, _ in record.setting.place if name not in left_out]
 
 
 def name_quantity(name: str, record: Record) -> str:

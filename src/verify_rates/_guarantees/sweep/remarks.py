@@ -20,10 +20,6 @@ Naming = Callable[[Record, Quantities], str]
 NUMBER = re.compile(r"(?<![\w.:=(/^-])(-?\d+(?:,\d{3})*(?:\.\d+)?(?:e[-+]\d+)?)(?![\w/]|\.\d)")  # in no name or formula
 
 
-def name_of_rival(record: Record) -> str:
-    return record.setting.name_of_rival
-
-
 def name_as_typed(record: Record, quantities: Quantities) -> str:
     return short_name(" ".join(record.setting.labels[name] for name in quantities))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 
 import numpy as np
 
@@ -13,9 +13,8 @@ from verify_rates._guarantees.sweep.changed_values import (
     with_title,
 )
 from verify_rates._guarantees.sweep.layout import Layout
-from verify_rates._guarantees.sweep.names import name_place
 from verify_rates._guarantees.sweep.record import Record, Values, split
-from verify_rates._guarantees.sweep.remarks import name_of_rival, shared_by_all
+from verify_rates._guarantees.sweep.remarks import shared_by_all
 from verify_rates._guarantees.sweep.task import list_shared_details
 from verify_rates._pricing.number_formats import format_range
 from verify_rates._support.lists import join_with_and
@@ -23,17 +22,18 @@ from verify_rates.solvers._hyper.open_values import follows_sample, title_of
 from verify_rates.theory._typeset.captions import equation, format_value, with_symbols
 
 
-def state_values(records: Sequence[Record], names: Mapping[str, str], *, with_bounds: bool) -> Iterator[str]:
+def state_values(layout: Layout, *, with_bounds: bool) -> Iterator[str]:
+    records, rivals = layout.records, split(layout.records, layout.rivals).values()
     shared_details = list_shared_details([record.task for record in records])
 
     def list_parts(record: Record) -> list[str]:
         details = [detail for detail in record.task.details if detail not in shared_details]
         graph = f"{record.graph} ({record.mixing})" if record.mixing else record.graph
         parts = [*_list_fixed_values(record), record.compressor, graph, *details]
-        return [part for part in parts if part and part not in names[name_of_rival(record)].split(", ")]
+        return [part for part in parts if part and part not in layout.name(record, layout.rivals).split(", ")]
 
     varies_method = "method" in records[0].setting.labels
-    shared = shared_by_all(list(map(list_parts, records))) if varies_method and len(names) > 1 else []
+    shared = shared_by_all(list(map(list_parts, records))) if varies_method and len(rivals) > 1 else []
     if shared:
         yield f"All methods use {join_with_and(shared)}."
 
@@ -41,17 +41,16 @@ def state_values(records: Sequence[Record], names: Mapping[str, str], *, with_bo
         return [part for part in list_parts(record) if part not in shared]
 
     clauses = {}
-    for typed, name in names.items():
-        own = [record for record in records if name_of_rival(record) == typed]
-        fixed, tuned = (_by_task(own, records, parts_of) for parts_of in (list_fixed, _list_tuned_values))
+    for own in rivals:
+        fixed, tuned = (_by_task(own, layout, parts_of) for parts_of in (list_fixed, _list_tuned_values))
         uses = ", with ".join(filter(None, [fixed, tuned and f"the tuned {tuned}"]))
-        of_bound = _by_task(own, records, _list_values_of_bound) if with_bounds else ""
+        of_bound = _by_task(own, layout, _list_values_of_bound) if with_bounds else ""
         if uses or of_bound or not shared:
             ending = f"; its bound has {of_bound}" if of_bound else ""
             otherwise = "only the shared values" if shared else "its defaults"
-            clauses[name] = own[0].title, f"uses {uses or otherwise}{ending}"
+            clauses[layout.name(own[0], layout.rivals)] = own[0].title, f"uses {uses or otherwise}{ending}"
 
-    if len(clauses) == len(names) and len(set(clauses.values())) == 1:
+    if len(clauses) == len(rivals) and len(set(clauses.values())) == 1:
         yield f"{' '.join(next(iter(clauses.values())))}."
         return
     for name, (title, clause) in clauses.items():
@@ -85,12 +84,10 @@ def _write_range(settings: Sequence[Values], name: str) -> str:
     return format_range([float(value) for one in settings for value in np.ravel(one[name])], format_value)
 
 
-def _by_task(own: Sequence[Record], records: Sequence[Record], parts_of: Callable[[Record], list[str]]) -> str:
+def _by_task(own: Sequence[Record], layout: Layout, parts_of: Callable[[Record], list[str]]) -> str:
     """Join the parts of one rival.  If they differ between its tasks, each version names its task."""
-    texts = {
-        ", ".join(name_place(record, records, left_out=record.setting.of_costs)): join_with_and(parts_of(record))
-        for record in own
-    }
+    tasks = layout.without([*layout.rivals, *own[0].setting.of_costs])
+    texts = {layout.name(record, tasks): join_with_and(parts_of(record)) for record in own}
     if len(set(texts.values())) == 1:
         return next(iter(texts.values()))
     return ", or ".join(f"{text} ({task})" for task, text in texts.items() if text)

@@ -26,6 +26,7 @@ BAND_ALPHA = 0.15  # several bands may lie over each other
 LEAST_SHARE = 1 / 20  # of a linear axis; a shorter curve is about as long as its markers are wide
 START_DECADES = 0.5  # the room between 0 and the first power of ten
 START_SHARE = 1 / 4  # of the other decades at least, so that the label 0 has room on a long axis
+LOG_TICK_WIDTH = 0.25  # inches
 HIGHEST = 10  # multiple of the first error at which a panel ends
 
 
@@ -126,7 +127,7 @@ def _scale_from_zero(axes: Axes, first_cost: float) -> None:
     axes.set_xscale("symlog", linthresh=decade, linscale=max(START_DECADES, START_SHARE * decades))
     axes.set_xlim(left=0)
     locator = mpl.ticker.SymmetricalLogLocator(linthresh=decade, base=10)
-    locator.set_params(numticks=8)
+    locator.set_params(numticks=min(8, max(4, int(axes.bbox.width / axes.figure.dpi / LOG_TICK_WIDTH))))
     axes.xaxis.set_major_locator(locator)
 
 

@@ -23,7 +23,9 @@ class _EnoughTicks(ticker.Locator):
             ticks = np.outer(powers, mantissas).ravel()
             if len(ticks := ticks[(low <= ticks) & (ticks <= high)]) >= LEAST_TICKS:
                 return ticks[:: math.ceil(len(ticks) / MOST_TICKS)]
-        return np.asarray(ticker.MaxNLocator(MOST_TICKS - 2, steps=(1, 2, 5, 10)).tick_values(low, high))
+        return np.asarray(
+            ticker.MaxNLocator(MOST_TICKS - 1, steps=(1, 2, 5, 10), min_n_ticks=LEAST_TICKS).tick_values(low, high)
+        )
 
     def nonsingular(self, v0: float, v1: float) -> tuple[float, float]:
         logarithmic = ticker.LogLocator()

@@ -132,7 +132,8 @@ def _can_share(group: Sequence[Axes], name: str) -> bool:
         return False
     limits = np.ravel([getattr(axes, f"get_{name}lim")() for axes in group])
     drawn = getattr(group[0], f"{name}axis").get_transform().transform(limits).reshape(-1, 2)
-    return bool(np.median(np.ptp(drawn, axis=1)) >= LEAST_SHARE * np.ptp(drawn))
+    lengths = np.ptp(drawn, axis=1)  # flat curves can still be read, but narrow ones cannot
+    return bool((np.median(lengths) if name == "y" else lengths.min()) >= LEAST_SHARE * np.ptp(drawn))
 
 
 def _share(group: Sequence[Axes], name: str) -> None:
