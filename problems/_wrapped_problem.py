@@ -12,7 +12,7 @@ import numpy as np
 from verify_rates.problems._declared_constants import read_constants
 from verify_rates.solvers._problem_kinds import SumOfTerms
 from verify_rates.solvers._user_errors import own_rows
-from verify_rates.solvers._wrappers import Wrapper, is_our_kind
+from verify_rates.solvers._wrappers import Wrapper, is_our_kind, wrapped
 from verify_rates.solvers.oracle import Constants, Oracle
 
 _OF_A_SUM = ("first", "terms", "per_worker", "each", "value_of")
@@ -26,7 +26,7 @@ def wrap_problem(given: Given) -> Given:
     if all(hasattr(given, member) for member in _OF_A_SUM):  # it follows SumOracle
         SumOfTerms.register(type(given))
         return given
-    return cast(Given, WrappedProblem._of(given))
+    return cast(Given, wrapped(WrappedProblem, given))
 
 
 class WrappedProblem(Wrapper):

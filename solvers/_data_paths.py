@@ -49,9 +49,7 @@ def without_options(given: object) -> tuple[object, dict[str, object]]:
 
 def in_home(given: Given) -> Given | str:
     """Expand the ~ of a path.  Within a problem's text, or in Python, no shell has done that."""
-    is_in_home = (
-        isinstance(given, (str, os.PathLike)) and os.fspath(given).startswith("~") and not os.path.exists(given)
-    )
+    is_in_home = isinstance(given, (str, os.PathLike)) and str(given).startswith("~") and not os.path.exists(given)
     return os.path.expanduser(str(given)) if is_in_home else given
 
 
@@ -111,8 +109,8 @@ def idx_files_in(path: str, *, yields_to_tables: bool = False) -> list[str]:
     sets = {folder: files for folder in folders if (files := _idx_files_among(entries_in(folder)))}
     if not sets or (yields_to_tables and any(map(_may_be_a_table, filter(os.path.isfile, entries)))):
         return []
-    if own := sets.get(os.path.join(path, "raw")):
-        return own
+    if in_raw := sets.get(os.path.join(path, "raw")):
+        return in_raw
     # One set may be spread over several folders, as when each file was unpacked into its own.
     names = [name for files in sets.values() for name in {_part_of_set(file) for file in files}]
     if len(set(names)) < len(names):

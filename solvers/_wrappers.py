@@ -9,7 +9,7 @@ from __future__ import annotations
 import inspect
 import sys
 from collections.abc import Callable
-from typing import ClassVar, Self
+from typing import ClassVar
 from weakref import WeakValueDictionary
 
 from verify_rates.errors import Unsupported
@@ -26,6 +26,14 @@ def is_our_kind(thing: object) -> bool:
     )
 
 
+def wrapped(kind: type[Wrapper], given: object) -> Wrapper:
+    """Return the one wrapper of this object, so that caches and comparisons can go by identity."""
+    if (wrapper := _WRAPPERS.get((kind, id(given)))) is None:
+        wrapper = _WRAPPERS[kind, id(given)] = kind()
+        vars(wrapper)["_given"] = given
+    return wrapper
+
+
 def unwrapped(thing: object) -> object:
     return thing._given if isinstance(thing, Wrapper) else thing
 
@@ -36,14 +44,6 @@ class Wrapper:
     # The members that an object may have beside those of the wrapper, each with a test that it means what we mean.
     _optional: ClassVar[dict[str, Callable[[object], bool]]]
     _given: object
-
-    @classmethod
-    def _of(cls, given: object) -> Self:
-        """Return the one wrapper of this object, so that caches and comparisons can go by identity."""
-        if not isinstance(wrapper := _WRAPPERS.get((cls, id(given))), cls):
-            wrapper = _WRAPPERS[cls, id(given)] = cls()
-            vars(wrapper)["_given"] = given
-        return wrapper
 
     def _member(self, name: str) -> object:
         """Return None if it is missing, or only inherited from the protocol."""
@@ -65,8 +65,8 @@ class Wrapper:
     def __setattr__(self, name: str, value: object) -> None:
         setattr(self._given, name, value)
 
-    def __reduce__(self) -> tuple[Callable[[object], Self], tuple[object]]:
-        return self._of, (self._given,)
+    def __reduce__(self) -> tuple[Callable[..., Wrapper], tuple[type, object]]:
+        return wrapped, (type(self), self._given)
 
     def __repr__(self) -> str:
         return repr(self._given)
@@ -97,5 +97,6 @@ class Wrapper:
         """Leave out the last arguments, such as ``xp``, if the user's function has no parameters for them."""
         function = getattr(self._given, member)
         code = function.__code__ if inspect.ismethod(function) and inspect.isfunction(function.__func__) else None
-        takes_all = code is None or code.co_flags & inspect.CO_VARARGS
-        return function(*arguments[: None if takes_all else code.co_argcount - 1])
+        if code is not None and not code.co_flags & inspect.CO_VARARGS:
+            arguments = arguments[: code.co_argcount - 1]
+        return function(*arguments)

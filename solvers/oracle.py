@@ -91,6 +91,9 @@ class Oracle(Protocol):
 class SumTerm(Protocol):
     """One function of a sum."""
 
+    L: float
+    mu: float
+
     def within(self, kind: str) -> bool:
         """Whether the function belongs to this class."""
 

@@ -21,7 +21,8 @@ PACKED: dict[bytes, Callable[[bytes], bytes]] = {  # by their first bytes
     b"BZh": bz2.decompress,
     b"\xfd7zXZ": lzma.decompress,
 }
-_OPENERS = dict(zip(PACKED, (gzip.open, bz2.open, lzma.open), strict=True))
+_OPENERS: dict[bytes, Callable[..., io.BufferedIOBase]]
+_OPENERS = dict(zip(PACKED, (gzip.open, bz2.BZ2File, lzma.LZMAFile), strict=True))
 _PIECE = 2**24  # bytes that are unpacked at once
 SMALLER = "give a file with fewer samples"
 ZIP = b"PK\x03\x04"

@@ -26,7 +26,7 @@ from verify_rates.solvers._problem_kinds import has_terms, terms_in, without_acc
 from verify_rates.solvers._tracing.graph import Graph
 from verify_rates.solvers._tracing.side_effects import PACKAGE
 from verify_rates.solvers._user_errors import is_own
-from verify_rates.solvers._wrappers import Wrapper
+from verify_rates.solvers._wrappers import Wrapper, wrapped
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.oracle import Compressor, Oracle
 
@@ -77,7 +77,7 @@ class Part:
 def _with_own_logs(thing: object) -> object:
     """A user's object may log its calls in a list, which should end with those of their run."""
     if isinstance(thing, Wrapper):
-        return thing._of(_with_own_logs(thing._given))
+        return wrapped(type(thing), _with_own_logs(thing._given))
     if isinstance(thing, type) or type(thing).__module__.startswith(PACKAGE):
         return thing
     logs = {name: list(value) for name, value in getattr(thing, "__dict__", {}).items() if type(value) is list}

@@ -11,7 +11,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers._user_errors import own_rows
-from verify_rates.solvers._wrappers import Wrapper, is_our_kind
+from verify_rates.solvers._wrappers import Wrapper, is_our_kind, wrapped
 from verify_rates.solvers.oracle import Compressor
 
 Given = TypeVar("Given")
@@ -21,7 +21,7 @@ def wrap_compressor(given: Given) -> Given:
     """Return the compressor that the package works with.  Ours stay as they are, and so does what is no compressor."""
     if is_our_kind(given) or isinstance(given, type) or not (callable(given) and hasattr(given, "constants")):
         return given
-    return cast(Given, WrappedCompressor._of(given))
+    return cast(Given, wrapped(WrappedCompressor, given))
 
 
 class WrappedCompressor(Wrapper):

@@ -1,5 +1,6 @@
 """A user's problem or compressor class gives the runs of a plain loop, however it is written."""
 
+import copy
 import pickle
 from dataclasses import dataclass, field
 from functools import cached_property
@@ -142,8 +143,9 @@ def test_the_user_gets_their_own_object_back():
     assert vr.get_problem(problem) is runs.experiment.problem is problem
     assert runs.experiment.compressor is compressor
     assert runs.experiment.replace(steps=3).replace(steps=2) == runs.experiment.replace(steps=2)
-    for one in (runs.setup.problem, pickle.loads(pickle.dumps(runs.setup.problem))):
-        assert one.terms == ["age"]
+    for one in (runs, copy.deepcopy(runs), pickle.loads(pickle.dumps(runs))):
+        assert one.setup.problem.terms == ["age"]
+        assert np.array_equal(vr.simulate(one.experiment).final["x"], runs.final["x"])
 
 
 def test_a_result_of_another_shape_is_named():

@@ -41,7 +41,7 @@ def read_compute(given: object, n: object = None) -> object:
     if isinstance(given, Profile):
         given = _times_in(given)
     if isinstance(given, MeasuredTimes):
-        return given.for_workers(int(n)) if isinstance(n, Integral) and n > 0 else given
+        return given.for_workers(int(n)) if isinstance(n, Integral) and int(n) > 0 else given
     given = as_plain_list(given)
     if isinstance(given, list | tuple) and any(isinstance(time, Profile | MeasuredTimes) for time in given):
         return [slowest_of(time) for time in given]  # a profile for each worker

@@ -21,6 +21,7 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers._data_paths import without_options
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._value_lists import AMOUNT, read_list, read_range, split_list
+from verify_rates.theory._measurements.profiles import Profile
 from verify_rates.theory._notation import units
 
 # These may have colons that mark no range.
@@ -150,6 +151,8 @@ def _tell_apart(network: Mapping[str, object], networks: Sequence[Mapping[str, o
 def _text_of(name: str, value: object, place: int) -> str:
     if name == "compressor":
         return name_of(value) if isinstance(value, type) or ADDRESS in str(value) else str(value)
+    if isinstance(value, Profile):  # it prints a line for each worker
+        return f"profile {place}"
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, int | float):
