@@ -90,6 +90,8 @@ def merge_caveats(
     merged = merge_numbers(f"{one.fact}\0{one.advice}" for caveats in own.values() for one in caveats)
 
     def reword(caveat: Caveat) -> Caveat:
+        if caveat.kind is Kind.DATA:  # its numbers may name columns or workers
+            return caveat
         fact, advice = merged[f"{caveat.fact}\0{caveat.advice}"].split("\0")
         return Caveat(caveat.kind, fact, advice, caveat.is_warning)
 
