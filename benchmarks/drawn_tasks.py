@@ -29,12 +29,10 @@ import warnings
 from pathlib import Path
 
 import torch
+from independent_loops_parts.forced_search import tune_anew
 from sklearn.datasets import load_digits
 
 import verify_rates as vr
-from verify_rates._tuning import one_experiment
-from verify_rates._tuning.runs import budget, runner
-from verify_rates.solvers._caching.result_cache import Kept
 
 MUSHROOMS = str(Path(__file__).resolve().parents[1] / "tests" / "data" / "mushrooms.gz")
 TOP, RAND, RING = {"compressor": "topk:15%"}, {"compressor": "randk(k=8, scaled=true)"}, {"topology": "ring"}
@@ -181,9 +179,7 @@ def read_arguments():
 def main():
     given = read_arguments()
     warnings.simplefilter("ignore")
-    one_experiment.store_of_setup = lambda *_: Kept()  # a stored tuning would take no time, and might be a forced one
-    if given.cheap:
-        runner.DEAR_SECONDS = runner.DEAR_MEASURING_SECONDS = budget.DEAR_SECONDS = 0
+    tune_anew(is_cheap=given.cheap)
     grids = json.loads(given.grids.read_text()) if given.grids and given.grids.exists() else {}
     gen, failed, ratios, seconds = random.Random(given.seed), [], [], [0.0, 0.0]
     for number in range(given.cases):

@@ -1,9 +1,12 @@
-"""Do the 95 % intervals of tuned times cover the true ones?  python benchmarks/intervals.py [--base-seeds N]
+"""Do the 95 % intervals of tuned times cover the true ones?  python benchmarks/intervals.py [--base-seeds N] [--cheap]
 
 True steps come from plain loops with 2,048 seeds, which share no code with the toolkit.  They get its time per step.
 Each pair of methods is ranked at each latency, and held against the true times at the best values.
 It fails unless 90 % of the intervals cover, and no slower method is named.  With the usual seeds, 90 % of the factors
 above 1.3 must be decided too.
+
+With --cheap, all runs count as expensive, and get the cheap search and three seeds.  In place of decided factors, the
+printed times must then be within 7 % of the true ones in the median.
 """
 
 import argparse
@@ -16,6 +19,7 @@ from typing import NamedTuple
 import numpy as np
 from independent_loops import method_text, print_row, values_text
 from independent_loops_parts import noisy_tasks
+from independent_loops_parts.forced_search import tune_anew
 from independent_loops_parts.grid_search import around, steps_to_target
 
 import verify_rates as vr
@@ -30,11 +34,13 @@ LATENCIES = (0.001, 0.003, 0.01, 0.03, 0.1, 0.3)
 NETWORK = {"bandwidth": "10Gbit/s", "compute": "100ms", "size": "50MB"}
 CLEAR, NEAR = 1.3, 1.6  # factors between these are the hardest that must be decided
 LEAST_SHARE = 0.9
+MOST_BIAS = 0.07
 COLUMNS = (
     "seeds",
     "task",
     "intervals that cover",
     "too early",
+    "printed time over true, median",
     "median span",
     "printed values over best: median, most",
     f"decided from {CLEAR} to {NEAR}",
@@ -120,8 +126,9 @@ def best_steps(name, place):
 
 
 class Interval(NamedTuple):
-    """Its ends and the true time at its values, in steps.  A method without a time counts as a miss."""
+    """A time, its ends and the true time at its values, in steps.  A method without a time counts as a miss."""
 
+    printed: float
     low: float
     high: float
     true: float
@@ -140,9 +147,9 @@ class Duel(NamedTuple):
 
 def interval_of(name, place, time):
     if not math.isfinite(time.tuned):
-        return Interval(math.nan, math.nan, math.inf, best_steps(name, place))
+        return Interval(math.nan, math.nan, math.nan, math.inf, best_steps(name, place))
     low, high = np.round([time.tuned_low / time.pace, time.tuned_high / time.pace])
-    return Interval(low, high, true_steps(name, place, **time.values), best_steps(name, place))
+    return Interval(time.steps, low, high, true_steps(name, place, **time.values), best_steps(name, place))
 
 
 def duels_of(name, race):
@@ -157,11 +164,11 @@ def examine(name, seeds, base_seeds):
     """Return the intervals and the duels.  All latencies share a method's runs, so its interval counts once."""
     task, tune = TASKS[name]
     intervals, duels = [], []
-    for seed in range(base_seeds):
+    for seed in base_seeds:
         times = tune(task, seeds=seeds, seed=seed)
         for place, (time, *_) in enumerate(times):
             intervals.append(interval_of(name, place, time))
-            shown = [method_text(task.rivals[place]), values_text(time.values), time.steps, *intervals[-1]]
+            shown = [method_text(task.rivals[place]), values_text(time.values), *intervals[-1]]
             print(name, seeds, seed, *shown, sep=" | ", file=sys.stderr)
         duels += [duel for race in zip(*times, strict=True) for duel in duels_of(name, race)]
     return intervals, duels
@@ -171,11 +178,16 @@ def count(flags):
     return f"{sum(flags)} of {len(flags)}"
 
 
+def median_bias(intervals):
+    return np.nanmedian([one.printed / one.true for one in intervals])
+
+
 def cells(intervals, duels):
     regrets = [one.true / one.best for one in intervals]
     return [
         count([one.covers for one in intervals]),
         str(sum(one.high < one.true for one in intervals)),
+        f"{median_bias(intervals):.2f}",
         f"{np.nanmedian([one.high / one.low for one in intervals]):.2f}",
         f"{np.median(regrets):.2f}, {max(regrets):.2f}",
         count([duel.is_won for duel in duels if CLEAR < duel.factor <= NEAR]),
@@ -187,12 +199,16 @@ def cells(intervals, duels):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--base-seeds", type=int, default=8, metavar="N", help="repetitions of each task")
-    base_seeds = parser.parse_args().base_seeds
+    parser.add_argument("--cheap", action="store_true", help="force the cheap search of expensive runs")
+    parser.add_argument("--first-seed", type=int, default=0, metavar="SEED", help="of the repetitions")
+    given = parser.parse_args()
+    base_seeds = range(given.first_seed, given.first_seed + given.base_seeds)
+    tune_anew(is_cheap=given.cheap)
 
     print_row(COLUMNS)
     print_row(["---"] * len(COLUMNS))
     passes = True
-    for seeds in SEED_COUNTS:
+    for seeds in [None] if given.cheap else SEED_COUNTS:
         intervals, duels = [], []
         for name in TASKS:
             new_intervals, new_duels = examine(name, seeds, base_seeds)
@@ -202,7 +218,9 @@ def main():
         print_row([str(seeds or "usual"), "all", *cells(intervals, duels)])
         passes &= np.mean([one.covers for one in intervals]) >= LEAST_SHARE
         passes &= not any(duel.is_lost for duel in duels)
-        if seeds is None:
+        if given.cheap:
+            passes &= abs(median_bias(intervals) - 1) <= MOST_BIAS
+        elif seeds is None:
             passes &= np.mean([duel.is_won for duel in duels if duel.factor > CLEAR]) >= LEAST_SHARE
     return 0 if passes else 1
 

@@ -1,8 +1,10 @@
 """When runs have arrived at a target.  All times, whether simulated, tuned or predicted, follow this rule.
 
 An error has arrived at the time t if it is at the target, and its average from t to ``STAYS * t`` is too.  That is
-``arrival``.  Runs that go on for longer must also not leave the target again: ``lasting_record`` asks this of a noisy
-mean, and ``accurate_from`` of an error without noise.
+``arrival``, and ``arrival_of_seeds`` estimates it from a few noisy runs.
+
+Runs that go on for longer must also not leave the target again: ``lasting_record`` asks this of a noisy mean, and
+``accurate_from`` of an error without noise.
 """
 
 from __future__ import annotations
@@ -16,6 +18,7 @@ SETTLED_ABOVE = 1.25  # times the target; a mean that later averages more has le
 BRIEF = 1.1  # a stay of less than this multiple of its first step may be one chance dip
 _HUGE = 1e6  # times the target; one such error ends a stay, and a larger one would spoil the sums of the others
 _TINY = 1e-300
+_PARABOLA = 3  # its coefficients
 
 
 def arrival(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
@@ -31,6 +34,40 @@ def arrival(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
         return math.inf
     around = slice(places[0] - 1, places[0] + 1)
     return float(np.interp(-math.log(eps), -np.log(np.maximum(errors[around], _TINY)), times[around]))
+
+
+def arrival_of_seeds(times: np.ndarray, errors: np.ndarray, eps: float, *, is_noisy: bool = False) -> float:
+    """Estimate the arrival of the expected error from the errors of some seeds, which have a row each.
+
+    Their mean arrives in its first lucky dip, with three seeds about 10 % too early.  So around that time t, from
+    ``t/STAYS`` to ``STAYS * t``, it is moved towards a parabola in log(t).  It loses the share of its deviations that
+    the scatter between the seeds explains, and so keeps the ripples that all seeds have, as with momentum.  A single
+    seed shows no scatter, and loses all deviations if it ``is_noisy``.
+
+    >>> times, dip = np.arange(41.0), np.arange(41) == 17
+    >>> errors = np.exp(1 - times / 20) - 0.6 * dip * np.array([[0], [0], [1]])
+    >>> round(arrival(times, errors.mean(axis=0), 1)), round(arrival_of_seeds(times, errors, 1))
+    (17, 19)
+    """
+    mean = errors.mean(axis=0)
+    first = arrival(times, mean, eps)
+    near = (first / STAYS <= times) & (times <= STAYS * first) & (times > 0)
+    if near.sum() <= _PARABOLA + 1 or not np.isfinite(mean[near]).all():  # so few records show no noise
+        return first
+    basis, _ = np.linalg.qr(np.vander(np.log(times[near] / first), _PARABOLA))
+    deviations = errors[:, near] - errors[:, near] @ basis @ basis.T
+    of_mean = deviations.mean(axis=0)
+    size = of_mean @ of_mean
+    of_noise = deviations.var(axis=0, ddof=1).sum() / len(errors) if len(errors) > 1 else size * is_noisy
+    if not (size and of_noise):
+        return first
+    mean[near] -= min(1, of_noise / size) * of_mean
+    return arrival_if_continued(times, mean, eps)
+
+
+def arrival_if_continued(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
+    """Return the arrival of runs that were stopped when they seemed to have arrived.  They keep their last error."""
+    return min(arrival(np.append(times, STAYS * times[-1]), np.append(errors, errors[-1]), eps), float(times[-1]))
 
 
 def lasting_record(steps: np.ndarray, means: np.ndarray, error: float) -> int:

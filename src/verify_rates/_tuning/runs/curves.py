@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 from scipy import special
 
-from verify_rates.solvers._engine.arrival import STAYS, arrival
+from verify_rates.solvers._engine.arrival import arrival, arrival_if_continued, arrival_of_seeds
 from verify_rates.theory._quadratic.prediction.curve import DIVERGED
 
 BOOTSTRAP_SAMPLES = 200  # of the seeds, for an interval
@@ -30,6 +30,7 @@ class Curve(NamedTuple):
     errors : (seeds, K) what the theorem bounds: the measure, or its running mean.
     eps : the error that is to be reached.
     period : steps of a round.
+    is_noisy : other seeds would give other errors.
     """
 
     steps: np.ndarray
@@ -37,28 +38,29 @@ class Curve(NamedTuple):
     errors: np.ndarray
     eps: float
     period: int
+    is_noisy: bool = False
 
     def steps_to_accuracy(self) -> float:
         """Return the steps, in whole rounds, after which the mean of the seeds stays at eps; inf if it does not."""
         return round_up_to_rounds(self.crossing(), self.period)
 
-    def crossing(self, seeds: np.ndarray | slice = slice(None)) -> float:
-        """Return the same steps for these seeds, before they are rounded.
+    def crossing(self) -> float:
+        """Return the same steps before they are rounded.
 
-        They are the first time t at which the error is at most eps, and its mean from t to ``STAYS * t`` is too.
+        They estimate the first time t at which the expected error is at most eps, and its mean from t to ``STAYS * t``
+        is too.
         """
-        return arrival(self.steps, self.errors[seeds].mean(axis=0), self.eps)
+        return arrival_of_seeds(self.steps, self.errors, self.eps, is_noisy=self.is_noisy)
 
     def bootstrap_steps(self) -> list[float]:
         """Return the crossing in each bootstrap sample of the seeds."""
-        count = len(self.errors)
+        count, crossing = len(self.errors), self.crossing()
         if count == 1:
-            return [self.crossing()] * BOOTSTRAP_SAMPLES
-        # A run ends soon after the mean of all seeds has converged.  A slower sample is taken to keep its last error.
-        longest = float(self.steps[-1])
-        errors = np.column_stack([self.errors, self.errors[:, -1]])
-        continued = self._replace(steps=np.append(self.steps, STAYS * longest), errors=errors)
-        return [min(continued.crossing(seeds), longest) for seeds in resample_seeds(count)]
+            return [crossing] * BOOTSTRAP_SAMPLES
+        # A sample repeats seeds, and so understates their scatter.  It gets the correction for luck that all have got.
+        correction = crossing / arrival(self.steps, self.errors.mean(axis=0), self.eps) if crossing < math.inf else 1
+        means = (self.errors[seeds].mean(axis=0) for seeds in resample_seeds(count))
+        return [correction * arrival_if_continued(self.steps, mean, self.eps) for mean in means]
 
     @property
     def relative_error(self) -> float:
