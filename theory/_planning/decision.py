@@ -560,9 +560,19 @@ class _Comparison:
         for name in dict.fromkeys(entry.row.name for entry in entries):
             best = min((entry for entry in entries if entry.row.name == name), key=lambda entry: entry.guarantee)
             entries += self._with_better_batch(best)
+        self._withhold_if_mispriced(entries)
         self._run_at_proved_step_sizes(entries)
         self._entries = entries
         return self._options()
+
+    def _withhold_if_mispriced(self, entries: Sequence[_Entry]) -> None:
+        """Test the seconds of each method's best guarantee.  One clock prices all rows, so a fault withholds all."""
+        proved = sorted((entry for entry in entries if entry.proved.rounds), key=lambda entry: -entry.guarantee)
+        for best in {entry.row.name: entry for entry in proved}.values():
+            if fault := views._derived("_guarantees", "_COST_FAULTS", best.row, self.network, best.seconds_per_round):
+                for entry in proved:
+                    entry.proved = Guarantee(why=str(fault))
+                return
 
     def _options(self) -> list[Option]:
         return [self._option(entry) for entry in sorted(self._entries, key=lambda entry: (entry.run, entry.guarantee))]

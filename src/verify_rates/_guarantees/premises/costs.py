@@ -80,25 +80,28 @@ def compare(setup: Setup, network: Network, cost_after: Callable[[float], Cost])
     ends: dict[str, list[float]] = {}
     for unit in units:
         with suppress(Unsupported, UsageError):
-            watches = (Stopwatch(run, setup, defaults | given, upper=upper) for upper in (False, True))
-            ends[unit] = [
-                _bound_late_step(run, _accumulate(watch, unit), period, under_way, watch.upper) for watch in watches
-            ]
+            low, high = (Stopwatch(run, setup, defaults | given, upper=upper) for upper in (False, True))
+            ends[unit] = [_bound_late_step(watch, unit, period, under_way) for watch in (low, high)]
     # Steps that differ at first are priced one by one, so a long run of them would be slow.
     begin, end = (steps[periods // 2 * period], steps.stop) if clock.turns else (0, LONG_RUN * period)
     before, after = cost_after(begin) if begin else Cost(0, 0, 0, 0), cost_after(end)
     return [Comparison(unit, (after.of(unit) - before.of(unit)) / (end - begin), *own) for unit, own in ends.items()]
 
 
-def _accumulate(watch: Stopwatch, unit: str) -> np.ndarray:
-    """Return the cost up to the end of each step."""
+def _bound_late_step(watch: Stopwatch, unit: str, period: int, under_way: int) -> float:
     run = watch.run
     if unit == "seconds":
-        return np.maximum.accumulate(watch.finish_times())[[step.tasks.stop - 1 for step in run.steps]]
-    by_step = ([run.tasks[place] for place in step.tasks] for step in run.steps)
-    if unit == "bits":
-        return np.cumsum([sum(map(watch.bits, tasks)) for tasks in by_step])
-    return np.cumsum([_count_rounds(tasks, watch.upper) for tasks in by_step])
+        times, ends = np.array(watch.finish_times()), [step.tasks.stop - 1 for step in run.steps]
+        totals = [np.maximum.accumulate(times)[ends]]
+        if watch.upper and not run.has_coins:
+            # In a short run, messages for which no gradient waits may end last, although the gradients are slower.
+            totals.append(np.maximum.accumulate(times * [task.word == "grad" for task in run.tasks])[ends])
+    else:
+        by_step = ([run.tasks[place] for place in step.tasks] for step in run.steps)
+        is_bits = unit == "bits"
+        costs = [sum(map(watch.bits, tasks)) if is_bits else _count_rounds(tasks, watch.upper) for tasks in by_step]
+        totals = [np.cumsum(costs)]
+    return max(_bound_slope(run, one, period, under_way, watch.upper) for one in totals)
 
 
 def _count_rounds(tasks: Sequence[Task], upper: bool) -> float:
@@ -109,10 +112,10 @@ def _count_rounds(tasks: Sequence[Task], upper: bool) -> float:
     return max((size.share if size.kind == VECTOR else bool(size.kind) for size in sizes), default=0)
 
 
-def _bound_late_step(run: Exchanges, totals: np.ndarray, period: int, under_way: int, upper: bool) -> float:
+def _bound_slope(run: Exchanges, totals: np.ndarray, period: int, under_way: int, upper: bool) -> float:
     """With a delay, results arrive in bursts, so a mean takes as many periods as are under way at once."""
     extreme = max if upper else min
-    if not any(step.coins for step in run.steps):
+    if not run.has_coins:
         span, ends = 2 * under_way, totals[period - 1 :: period]
         return float(extreme((ends[span:] - ends[:-span])[-under_way - 1 :])) / (span * period)
 

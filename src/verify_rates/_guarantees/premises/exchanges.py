@@ -99,6 +99,7 @@ class Exchanges:
         self.tasks, self.steps = [Task("wait", ())], list[Step]()
         self.downloaded = set[int]()  # the averages whose results a worker has asked for
         self.words = set[str]()
+        self.has_coins = False
         self.has_short_reply = False  # the server may return a vote in place of an average
         self._drawn, self._has_fixed_graph, self._rng = drawn, has_fixed_graph, random.Random(0)
         self._sizes: dict[Term, Sizes] = {}
@@ -239,6 +240,7 @@ class Exchanges:
         """The coin is fair, so that a short run shows a rare outcome too."""
         if not 0 < p < 1:
             return p >= 1
+        self.has_coins = True
         self._coins.append(self._rng.random() < 1 / 2)
         self._probability *= p if self._coins[-1] else 1 - p
         return self._coins[-1]
@@ -249,6 +251,8 @@ class Exchanges:
         return self.new(v.task, *drawn) if v.terms else v
 
     def each(self, p: float, a: _Vector, b: _Vector) -> _Vector:
+        if a.terms == b.terms:
+            return a + 0 * b
         if not self._unsent(b, LINKS):
             return b + self.sample(a - b, p)
         if not self._unsent(a, LINKS):

@@ -169,7 +169,7 @@ class Stopwatch:
                 latency = max(latency, (self.n - 1) * turns * latency - bits / self.bandwidth / 2)
         elif name in ("server", "uploads") or task.word == "broadcast":
             run = self.run
-            may_download = run.downloaded or run.has_short_reply or any(step.coins for step in run.steps)
+            may_download = run.downloaded or run.has_short_reply or run.has_coins
             downloads = may_download if self.upper else place in run.downloaded and not run.has_short_reply
             bits = self._length(task, self.n - 1 if downloads and name == "server" and task.word != "broadcast" else 1)
         else:
