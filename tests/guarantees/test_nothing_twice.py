@@ -94,6 +94,7 @@ def test_runs_with_sampled_workers_are_kept(monkeypatch):
 
 
 @pytest.mark.usefixtures("empty_cache")
+@pytest.mark.exhaustive(in_ci=["options0"])
 @pytest.mark.parametrize("options", [{}, {"sampled": 2}])
 def test_a_figure_reads_the_runs_that_were_measured(options, monkeypatch, tmp_path):
     monkeypatch.setattr(run_cache, "LEAST_RECORDED_SECONDS", 0)
