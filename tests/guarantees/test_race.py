@@ -76,7 +76,7 @@ def test_the_winner_is_the_first_of_whole_runs_and_the_others_stop_early(steps_t
 
 
 def test_runs_that_draw_for_a_fixed_length_do_not_race():
-    assert make_race(TASK.replace(method="dpsgd", topology="ring")) is None
+    assert make_race(TASK.replace(method="gradient_tracking", topology="ring")) is None
 
 
 @pytest.mark.exhaustive(in_ci=["sgd"])
