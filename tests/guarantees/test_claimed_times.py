@@ -25,7 +25,7 @@ def test_a_claim_is_timed_beyond_the_runs_in_every_output(experiment):
     steps = math.ceil(math.log(0.1) / math.log(0.98))
     seconds = pytest.approx([3 * steps, 5 * steps])
     assert list(answers.to_frame()["claimed_seconds"]) == seconds
-    assert answers.plot(x="latency").axes[0].lines[2].get_ydata() == seconds
+    assert answers.plot(x="latency").axes[-1].lines[-1].get_ydata() == seconds
     assert [run["guarantee"]["seconds_to_target"]["claimed"] for run in answers.to_dict()["runs"].values()] == seconds
     assert "114 steps\n" in answers.details() and "claimed gd 342 570" in " ".join(str(answers).split())
     assert answers["latency=1s"].time_to("1%")["claimed_steps"] == 228

@@ -41,8 +41,10 @@ def test_every_output_has_the_interval_or_names_the_single_run():
     (row,) = several.to_dict()["rows"]
     low, high = row["simulated_steps_low"], row["simulated_steps_high"]
     assert f"{low} to {high}" in words(several) and f"{low} to {high} steps" in words(several["seed=0"])
-    assert f"{low}--{high}" in several.latex() and f"({low} rounds to {high} rounds)" in several.details()
-    assert all("95 % intervals over 32 seeds" in words(one) for one in (several, several.caption(of="latex")))
+    assert f"{low}--{high}" in several.latex(intervals=True) and f"({low} rounds to {high} rounds)" in several.details()
+    assert all(
+        "95 % intervals over 32 seeds" in words(one) for one in (several, several.caption(of="latex", intervals=True))
+    )
     assert all("one random run" in words(one) for one in (single, single["seed=0"]))
     assert "a single run" in single.caption(of="latex", setup=False)
     assert "seed" not in words(sweep(NOISY.replace(problem="quadratic"), lr=[RATE]))

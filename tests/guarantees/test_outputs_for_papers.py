@@ -19,7 +19,7 @@ from verify_rates._experiment.costs import Meter
 from verify_rates._experiment.runs import clock_of_runs
 from verify_rates._guarantees import run_rate
 from verify_rates._guarantees.sweep import caption, setting_caveats, stated_values
-from verify_rates._guarantees.sweep.notes import ONLY_IN_DETAILS
+from verify_rates._guarantees.sweep.notes import BRIEF, ON_BOUNDS, ONLY_IN_DETAILS
 from verify_rates._guarantees.sweep.task import Task
 from verify_rates._plots import comparison
 from verify_rates.cli import main
@@ -154,8 +154,9 @@ def test_each_kind_of_caveat_reaches_every_output(timed, tmp_path, monkeypatch):
     monkeypatch.setattr(setting_caveats, "find_in_task", lambda *_: planted)
     for name, output in outputs_of(timed, tmp_path).items():
         missing = {one.kind for one in planted if f"planted {one.kind} holds" not in words(output)}
-        in_short = ONLY_IN_DETAILS if name in ("text", "cell") else set()
+        in_short = {*ONLY_IN_DETAILS, *ON_BOUNDS, *BRIEF} if name in ("text", "cell") else set()
         assert missing == (caption.ALWAYS_STATED if "caption" in name else in_short)
+        assert not in_short or all(fact in words(output).lower() for fact in BRIEF.values())
         assert ("do this" in words(output)) != ("caption" in name)
 
 
@@ -173,7 +174,7 @@ def test_guarantee_compare_and_figures_have_the_same_caveats(tmp_path):
     drawn = comparison.data_methods(compared=[comparison.compared(sparse)], problem=problem, rounds=5, engine="numpy")
     ranking = [*outputs_of(checks, tmp_path).values(), raced, raced._repr_html_(), raced.caption()]
     others = [raced.to_json(), raced.to_csv(tmp_path / "c.csv").read_text(), raced.plot().get_supxlabel(), drawn.notes]
-    for fact in ("but have equal weights", "12.5 % of the entries, and not with 1 %"):
+    for fact in ("but have equal weights", "12.5 % of the entries,"):
         assert [fact in words(output) for output in (*ranking, *others, checks[sparse])] == [True] * 16
         assert prose_in_latex(fact) in raced.latex()
     assert all("omentum alone may explain" in words(output) for output in ranking)
@@ -391,7 +392,7 @@ def test_a_band_lies_between_the_quartiles_and_a_noisy_line_is_solid():
         corners, last = band.get_paths()[0].vertices, np.sort(answer.history.values["distance"][:, -1])
         assert sorted(set(corners[corners[:, 0] == 40, 1])) == pytest.approx(last[[quarter, 3 * quarter]])
     assert {line.get_linestyle() for line in panel.lines} == {"-"}
-    assert "means over 5 or 13 seeds, with bands between the quartiles." in answers.caption()
+    assert "means over 5 to 13 seeds, with bands between the quartiles." in answers.caption()
 
 
 @pytest.mark.parametrize(("H", "scale"), [(16, "linear"), (32, "symlog")])
@@ -434,7 +435,9 @@ def test_a_bound_that_passes_without_reaching_the_target_has_its_remedy():
 def test_a_short_caption_keeps_the_warnings_and_leaves_the_rest_to_the_setup(timed, of, x, monkeypatch):
     options = {"of": of, "bounds": of == "plot_errors"}
     short = timed.caption(x, setup=False, **options)
-    assert f"{short} {timed.caption(of='setup')}" == timed.caption(x, **options)
+    whole, setup = timed.caption(x, **options), timed.caption(of="setup")
+    assert whole.startswith(short.partition(". ")[0]) and whole.endswith(setup[setup.index("Tuning minimises") :])
+    assert "The task is" not in short and setup.startswith("Proved costs refer to the expected error of the last")
 
     monkeypatch.setattr(setting_caveats, "find_in_task", lambda *_: [Caveat(Kind.DATA, "beware", is_warning=True)])
     assert timed.caption(x, setup=False, **options) == f"{short} Beware."

@@ -43,9 +43,9 @@ def test_a_tuned_value_that_changes_the_method_is_named_beside_its_time_and_its_
     e = vr.Experiment("fedavg", "quadratic(n=2, mu=0.5)", measure="distance", engine="numpy")
     answers = vr.guarantee(e, over={"method": ["fedavg"]}, tune=True)
     are_named = [
-        f"FedAvg uses the tuned server learning rate {ALPHA} = 16" in answers.caption(of="plot_errors", setup=False),
+        "For FedAvg, the server learning rate (16) is tuned." in answers.caption(of="plot_errors", setup=False),
         "bound is for the server learning rate alpha = 1 (not the tuned 16)" in words(answers),
-        f"{ALPHA} = 1 (not the tuned 16)" in answers.caption(of="latex", setup=False),
+        f"is tuned; the bounds have the server learning rate {ALPHA} = 1." in answers.caption(of="latex", setup=False),
         f"(proved for {ALPHA} = 1)" in answers.latex().markdown,
     ]
     assert are_named == [alpha != 1] * 4

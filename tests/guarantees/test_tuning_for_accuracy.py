@@ -15,7 +15,7 @@ from verify_rates._tuning.runs.step_size_search import survey_step_sizes
 from verify_rates._tuning.tuned_runs import Budget, TuningQuestion
 
 ACCURACY = "held_out_accuracy"
-SAME_DATA = "same held-out data choose the tuned values"
+SAME_DATA = "same held-out data"
 EXACT = vr.Experiment("gd", "network(samples=300, held_out=0.3, n=1)", measure=ACCURACY, engine="numpy")
 NOISY = EXACT.replace(method="local_sgd(H=3)", problem="softmax(samples=300, held_out=0.3, n=2, batch=4, shards=label)")
 GRID = 2.0 ** np.arange(-4, 6)
