@@ -453,10 +453,8 @@ class EventWorld(ThroughOperate):
 
         A model with or without its last local step is a whole vector either way.
         """
-        if all(
-            any(atom.dense and atom.of == 1 and not atom.is_scalar for atom in (*v.unsent, *v.ungossiped))
-            for v in (a, b)
-        ):
+        owed = ((*_left(v.unsent, self.sent), *_left(v.ungossiped, self.gossiped)) for v in (a, b))
+        if all(any(atom.dense and atom.of == 1 and not atom.is_scalar for atom in atoms) for atoms in owed):
             self.fetch(a)
             self.fetch(b)
             return self._fresh(self.meet(a.ready, b.ready))

@@ -25,6 +25,7 @@ from verify_rates.solvers.method import at
 
 RTOL = 0.01
 FEWEST_STEPS, FEWEST_WITH_COINS, MOST_STEPS = 32, 128, 20_000  # of the short run
+LONGEST_WARM_UP = 2000  # steps, which the time line prices one by one
 LONG_RUN = 10**4  # periods
 SOME_RATE = 0.37
 Network = Mapping[str, object] | None
@@ -59,11 +60,14 @@ def compare(setup: Setup, network: Network, cost_after: Callable[[float], Cost])
     clock, words = clock_of(method.program, hyper), every_word(method, hyper)
     period = math.lcm(clock.period, 1 if "chance" in words else max(1, round(method.rounds(hyper))))
     under_way = 1 + (hyper.tau if "delay" in words else 0)
-    periods = max(4 * under_way + 3, (FEWEST_WITH_COINS if "chance" in words else FEWEST_STEPS) // period)
-    if clock.branches_drift or periods * period > MOST_STEPS or any(isinstance(one, list) for one in values.values()):
+    periods = max(5 * under_way + 3, (FEWEST_WITH_COINS if "chance" in words else FEWEST_STEPS) // period)
+    warm_up = max(clock.turns, default=0)
+    may_change = clock.branches_drift or (clock.drifts and not words.isdisjoint({"chance", "each", "sample"}))
+    has_schedule = any(isinstance(value, list) for value in values.values())
+    if may_change or has_schedule or periods * period > MOST_STEPS or warm_up > LONGEST_WARM_UP:
         return []
 
-    first = period * (max(clock.turns, default=0) // period + 1)  # after any warm-up
+    first = period * (warm_up // period + 1)
     sampled = cast(int, setup.options.get("sampled") or 0)
     drawn = sampled / setup.problem.n if sampled and words.isdisjoint({"sample", "each"}) else 1
     steps = range(first, first + periods * period)
@@ -80,7 +84,7 @@ def compare(setup: Setup, network: Network, cost_after: Callable[[float], Cost])
     ends: dict[str, list[float]] = {}
     for unit in units:
         with suppress(Unsupported, UsageError):
-            low, high = (Stopwatch(run, setup, defaults | given, upper=upper) for upper in (False, True))
+            low, high = (Stopwatch(run, setup, words, defaults | given, upper=upper) for upper in (False, True))
             ends[unit] = [_bound_late_step(watch, unit, period, under_way) for watch in (low, high)]
     # Steps that differ at first are priced one by one, so a long run of them would be slow.
     begin, end = (steps[periods // 2 * period], steps.stop) if clock.turns else (0, LONG_RUN * period)
@@ -101,7 +105,8 @@ def _bound_late_step(watch: Stopwatch, unit: str, period: int, under_way: int) -
         is_bits = unit == "bits"
         costs = [sum(map(watch.bits, tasks)) if is_bits else _count_rounds(tasks, watch.upper) for tasks in by_step]
         totals = [np.cumsum(costs)]
-    return max(_bound_slope(run, one, period, under_way, watch.upper) for one in totals)
+    # No worker has asked for the last averages yet, so they seem to need no download.
+    return max(_bound_slope(run, one[: -under_way * period], period, under_way, watch.upper) for one in totals)
 
 
 def _count_rounds(tasks: Sequence[Task], upper: bool) -> float:

@@ -98,7 +98,6 @@ class Exchanges:
     def __init__(self, drawn: float, *, has_fixed_graph: bool) -> None:
         self.tasks, self.steps = [Task("wait", ())], list[Step]()
         self.downloaded = set[int]()  # the averages whose results a worker has asked for
-        self.words = set[str]()
         self.has_coins = False
         self.has_short_reply = False  # the server may return a vote in place of an average
         self._drawn, self._has_fixed_graph, self._rng = drawn, has_fixed_graph, random.Random(0)
@@ -189,28 +188,21 @@ class Exchanges:
         self.downloaded |= v.averages
         return _Vector(self, v.task, terms=v.terms)
 
-    def grad(self, x: _Vector, *_: object, word: str = "grad") -> _Vector:
-        self.words.add(word)
+    def grad(self, x: _Vector, *_: float) -> _Vector:
         return self.new(self._queue(Task("grad", (self.spread(x).task,))))
-
-    def full_grad(self, x: _Vector) -> _Vector:
-        return self.grad(x, word="full_grad")
 
     def grad_pair(self, x: _Vector, y: _Vector) -> tuple[_Vector, _Vector]:
         return self.grad(x), self.grad(y)
 
-    def prox(self, v: _Vector, gamma: float) -> _Vector:
-        return self.grad(v, word="prox")
-
     def grad_of(self, x: _Vector, of: str) -> _Vector:
         """The workers hold the term f of a sum, and those that say so."""
         if of == "f" or of_each_worker(of):
-            g = self.grad(x, word="grad_of")
+            g = self.grad(x)
             return self.mean(g) if of == "f" and x.is_shared else g
         return self._map(x)
 
     def prox_of(self, v: _Vector, gamma: float, of: str, error: float) -> _Vector:
-        return self.prox(v, gamma) if of in ("", "f") or of_each_worker(of) else self._map(v)
+        return self.grad(v) if of in ("", "f") or of_each_worker(of) else self._map(v)
 
     def _shorten(self, v: _Vector, task: int, size: Size) -> _Vector:
         return self.new(task, size._replace(chance=self._measure(v)[0].chance), size)
@@ -259,6 +251,7 @@ class Exchanges:
             return a + self.sample(b - a, 1 - p)
         return self.new((a + b).task, min(self._measure(one, LINKS)[0] for one in (a, b)))
 
+    full_grad = prox = grad
     push, stale, idct, flip = gossip, spread, dct, dct
 
 
@@ -276,4 +269,5 @@ def record(method: Method, hyper: Hyper, steps: range, drawn: float, has_fixed_g
             state = world.take_step(as_written, state, hyper, t)
     except (AttributeError, TypeError, ArithmeticError, LookupError, ValueError, RecursionError):
         return None  # a step may also be undefined at times that its runs never reach
-    return world if world.words else None  # without gradients, the workers' data would be their start
+    # Without gradients, the workers' data would be their start.
+    return world if any(task.word == "grad" for task in world.tasks) else None

@@ -51,8 +51,10 @@ class Stopwatch:
     The network may say which share of the entries is ``kept``, if that is not a whole number of the problem's.
     """
 
-    def __init__(self, run: Exchanges, setup: Setup, network: Mapping[str, object], *, upper: bool) -> None:
-        self.run, self.setup, self.network, self.upper = run, setup, network, upper
+    def __init__(
+        self, run: Exchanges, setup: Setup, words: set[str], network: Mapping[str, object], *, upper: bool
+    ) -> None:
+        self.run, self.setup, self.words, self.network, self.upper = run, setup, words, network, upper
         self.collective, _, self.options = split_spec(str(network.get("collective") or "server"), "collective")
         self.whole, self.width = 8 * units.size_bytes(network["size"]), 8 * units.number_bytes(network["size"])
         self.n = cast(int, setup.options.get("sampled") or setup.problem.n)
@@ -129,10 +131,11 @@ class Stopwatch:
             raise Unsupported("this network")
         self.latency, self.bandwidth = units.seconds(network["latency"]), units.bits_per_second(network["bandwidth"])
         speeds = _read_speeds(network["compute"])
-        is_slowest = self.upper or not (setup.topology or setup.options.get("sampled"))
-        compute = (
-            (max if is_slowest else min)(speeds) * setup.batches * batches_of_gradient(setup.problem, self.run.words)
-        )
+        if setup.options.get("sampled") and (setup.topology or len(speeds) > 1):
+            raise Unsupported("a sample of workers that are not alike")
+        # On a graph, a fast neighbour may make up for a slow worker.
+        compute = (max if self.upper or not setup.topology else min)(speeds) * setup.batches
+        compute *= batches_of_gradient(setup.problem, self.words)
         encode = units.seconds(network.get("encode", 0))
         work = {"grad": compute, "compress": encode, "compress at the server": encode}
 
@@ -173,7 +176,7 @@ class Stopwatch:
             downloads = may_download if self.upper else place in run.downloaded and not run.has_short_reply
             bits = self._length(task, self.n - 1 if downloads and name == "server" and task.word != "broadcast" else 1)
         else:
-            return self._by_collective(lambda summands: self._length(task, summands) / self.bandwidth)
+            return self._by_collective(task)
         return bits / self.bandwidth, bits / self.bandwidth + latency
 
     @cached_property
@@ -189,20 +192,20 @@ class Stopwatch:
             return min(degrees.min(), links.sum(axis=1).min())
         return (links[0] * (degrees + degrees.T)).max() / 2
 
-    def _by_collective(self, send: Callable[[int], float]) -> tuple[float, float]:
-        """``send`` gives the seconds for the bytes of a sum over so many workers."""
+    def _by_collective(self, task: Task) -> tuple[float, float]:
         name, n, latency, upper = self.collective, self.n, self.latency, self.upper
-        if not upper and self.run.has_short_reply:
-            alone = send(1)
-            send = lambda summands: alone  # noqa: E731
+
+        def send(summands: int) -> float:
+            return self._length(task, summands if upper or not self.run.has_short_reply else 1) / self.bandwidth
+
         if name == "hierarchical":
             per_node, options = int(self.options.get("per_node", 2)), self.options
-            whole, hops = send(n if upper else 1), 2 * (n // per_node - 1)
+            whole, turns = send(n if upper else 1), 2 * (n // per_node - 1)
             near = whole * self.bandwidth / units.bits_per_second(options["local_bandwidth"]) / per_node
             within = 2 * (per_node - 1) * (units.seconds(options["local_latency"]) + near)
             of_node = per_node * whole / n
-            seconds = within + (hops - 1) * max(of_node, latency + whole / n) + of_node + latency
-            return seconds if upper else hops * of_node, seconds
+            seconds = within + (turns - 1) * max(of_node, latency + whole / n) + of_node + latency
+            return seconds if upper else turns * of_node, seconds
         if self.options:
             raise Unsupported("a collective with options")
         hops = _list_hops(name, n, send, upper=upper)
@@ -214,7 +217,10 @@ class Stopwatch:
 
 
 def _list_hops(name: str, n: int, send: Callable[[int], float], *, upper: bool) -> list[float]:
-    """Return the seconds of sending in each of the hops that follow one another."""
+    """Return the seconds of sending in each of the hops that follow one another.
+
+    ``send`` gives them for a whole sum over so many workers.
+    """
     below, above = ([2**k for k in range(levels)] for levels in (n.bit_length() - 1, (n - 1).bit_length()))
     # Beyond a power of two, workers hand their vectors to partners, and get the result back.
     folded = [] if below == above else [send(1), send(n)] if upper else [send(n)]
