@@ -1,7 +1,7 @@
-"""A tuned sweep without bounds, whose untuned runs wait until somebody reads them.
+"""A tuned sweep whose untuned runs wait until somebody reads them.
 
-Those runs exist to test a bound.  Without proofs, the tables and the figure of errors show only the tuned runs, and
-take the task and the cost of a step from a trial of one step.  Everything else gets the whole answer.
+Those runs exist to test a bound.  If there is none, or if they would be too short to test it, the tables and figures of
+the tuned runs take the task, the cost of a step and the bound from a short trial.  All else gets the whole answer.
 """
 
 from __future__ import annotations
@@ -10,7 +10,8 @@ import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import cached_property
-from typing import cast
+from pathlib import Path
+from typing import TYPE_CHECKING, cast
 
 from verify_rates._experiment.record import Experiment
 from verify_rates._experiment.runs import first_step, setup_of
@@ -19,10 +20,14 @@ from verify_rates._guarantees.choices import SEEDS, has_loose_gap
 from verify_rates._guarantees.curves import without_proof
 from verify_rates._guarantees.defaults import remark_on_defaults
 from verify_rates._guarantees.result import Guarantee, Guarantees
+from verify_rates._guarantees.verdict import Verdict
 from verify_rates._tuning.pending import PendingTuning
 from verify_rates._tuning.tuned_runs import TunedRuns
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers.methods._remarks import Remark
+
+if TYPE_CHECKING:
+    from pandas import DataFrame
 
 RECORDS = 10  # of a tuned run for a last value
 
@@ -31,7 +36,8 @@ def make_trial(asked: Experiment, trial: History) -> Guarantee:
     """Return the first step in place of the untuned runs, with the measure that they would record."""
     if asked.measure is None and has_loose_gap(trial):
         trial = first_step(replace(asked, measure="grad_norm")._with_choices(asked._chosen | {"measure"}))
-    return replace(without_proof(trial), _on_defaults=tuple(remark_on_defaults(asked, setup_of(trial))))
+    on_defaults = tuple(remark_on_defaults(asked, setup_of(trial)))
+    return replace(without_proof(trial), _on_defaults=on_defaults, _is_trial=True)
 
 
 def plan_last_runs(answer: Guarantee, asked: Experiment) -> Experiment:
@@ -69,7 +75,8 @@ class DeferredGuarantees(Guarantees):
 
     @property
     def _without_untuned_runs(self) -> Guarantees:
-        return self._whole if self._proves or any(map(_shows_untuned_runs, self._trials.values())) else self._trials
+        lacks_proofs = self._proves and not self._trials._has_proofs
+        return self._whole if lacks_proofs or any(map(_shows_untuned_runs, self._trials.values())) else self._trials
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._trials)
@@ -88,8 +95,22 @@ class DeferredGuarantees(Guarantees):
         return self._whole._with_tunings(tunings)
 
 
+class UntestedGuarantees(DeferredGuarantees):
+    """The trials have their bounds, and the verdict is known.  Rows have the simulated costs, so they read the runs."""
+
+    @property
+    def verdict(self) -> Verdict:
+        return vars(self).get("_whole", self._trials).verdict
+
+    def to_csv(self, path: str | Path) -> Path:
+        return self._whole.to_csv(path)
+
+    def to_frame(self) -> DataFrame:
+        return self._whole.to_frame()
+
+
 def _shows_untuned_runs(trial: Guarantee) -> bool:
     """They stand in for a tuning that has failed, and show whether a method can leave its start."""
     assert trial._tuning is not None
     needs_start = Remark.NEEDS_START.of(setup_of(trial.history).method)
-    return not trial._tuning.runs.hyper or bool(needs_start)
+    return trial._is_trial and (not trial._tuning.runs.hyper or bool(needs_start))

@@ -103,6 +103,7 @@ class Guarantee(Told):
     _has_proofs: bool = True  # False if the user has left them out
     # The facts of ``why``, if the search has found no bound at all.  The released arguments keep their places.
     _missing: MissingBound | None = field(default=None, kw_only=True)
+    _is_trial: bool = field(default=False, kw_only=True)  # its runs only stand in for those that wait for a reader
     _probe: Probe | None = None  # the stored ``rate`` and ``bound`` are then rough
     _refines: bool = False  # is set last, since ``replace`` reads every field
 
@@ -486,7 +487,9 @@ class Guarantees(Mapping[str, Guarantee], Plain, Packed):
         With ``setup=False``, a caption only says what is shown, and keeps the warnings.  The task, the values and the
         network then belong in the paper's text, for which ``of="setup"`` writes a paragraph.
         """
-        answers = self if of == "plot" else self._without_untuned_runs
+        is_varied = isinstance(x, str) and x in next(iter(self._settings.values())).labels
+        is_of_untuned = of is None and self._has_proofs and not is_varied and isinstance(x, str | None)
+        answers = self if of == "plot" or is_of_untuned else self._without_untuned_runs
         options = x, y, labels, of, bool(bounds), bool(setup), intervals
         return cast("Caption", views._derived("_guarantees", "_CAPTIONS", answers, *options))
 

@@ -2,7 +2,8 @@
 
 All rest on the engine's estimate of the seconds, with the messages and the records.  ``affordable_steps`` is generous,
 since a test of a user's claim, of a user's constants or of a suspected excess should not end early.  All other checked
-runs must also fit ``within_budget``, and the tuner's runs end at ``longest_tuned_run``.
+runs must also fit ``within_budget``, unless they could then test nothing and ``is_worth_testing``.  The tuner's runs
+end at ``longest_tuned_run``.
 """
 
 from __future__ import annotations
@@ -37,6 +38,7 @@ SHORTER = 0.85  # the ratio of two lengths that are tried
 NEARLY_CHEAPEST = 1.25  # where no size fits, a smaller saving than this is not worth any steps or seeds
 TUNED_RUN_SECONDS = 3.0  # for the steps of one seed; a search makes about a dozen such runs before it gives up
 MOST_TUNED_STEPS = {True: 75_000, False: 3750}  # however cheap they are; with and without compiled code
+TEST_SECONDS = 12 * TUNED_RUN_SECONDS  # a test of a bound may cost as much as the tuning of its setting
 PRICED_STEPS = 10_000  # beside so many, the first and the last record cost nothing
 
 
@@ -76,6 +78,11 @@ def longest_tuned_run(trial: History) -> int:
     """Return the steps after which the tuner cuts a run of this experiment."""
     per_step = _seconds_per_step(trial, every=PRICED_STEPS)
     return min(int(TUNED_RUN_SECONDS / per_step), MOST_TUNED_STEPS[_is_compiled(trial)])
+
+
+def is_worth_testing(like: History, cost: RunCost, size: Size) -> bool:
+    """Return whether runs of this size, which a test of their bound needs, are made without being asked for."""
+    return size.steps * size.seeds <= MOST_STEPS[_is_compiled(like)] and cost.seconds(size) <= TEST_SECONDS
 
 
 def _seconds_per_step(like: History, every: int) -> float:

@@ -37,6 +37,7 @@ from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.compressors._precision import FLOAT64
 from verify_rates.theory._lyapunov.rate_result import Rate
+from verify_rates.theory._symbolic.vectors.hints import Hint
 
 with later():
     from verify_rates.problems.checks import _precision_of
@@ -45,6 +46,8 @@ with later():
 LEVEL = 1e-6 / 2  # the probability of a false contradiction; a setting has at most two bounds, which share 1e-6
 FIRST_SEEDS, ENOUGH_SEEDS, MOST_SEEDS = 8, 64, 512  # fresh ones; after the second number, a mean under the bound passes
 CHANCE = 100  # a mean at a larger multiple of its bound never passes, since fresh seeds may miss a rare divergence
+ACCEPTED = "The checker and the tests of the premises have accepted"
+HOW_TO_TEST = f"{Hint.LONG_RUNS} makes them"
 
 
 class Verdict(enum.StrEnum):

@@ -9,6 +9,7 @@ class Hint(enum.Enum):
     """A piece of advice, for Python and for the shell."""
 
     ANY_MINIMISERS = ("zeta2_star=None drops this", "--zeta2-star any drops this")
+    LONG_RUNS = ("long_runs=True", "--long-runs")
     BOUND_AT_MINIMISER = ("Give a number for zeta2_star.", "Give a number for --zeta2-star.")
     BOUND_EVERYWHERE = (
         "Give a number for zeta2_sup; 0 means one function for all.",

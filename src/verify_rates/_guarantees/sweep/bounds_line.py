@@ -10,7 +10,7 @@ from verify_rates._guarantees.grid import short_name
 from verify_rates._guarantees.result import Guarantees
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.remarks import as_sentence, name_some
-from verify_rates._guarantees.verdict import Verdict, name_runs
+from verify_rates._guarantees.verdict import ACCEPTED, HOW_TO_TEST, Verdict, name_runs
 from verify_rates._pricing.number_formats import format_range
 
 
@@ -30,12 +30,29 @@ def state_verdict(answers: Guarantees, records: Sequence[Record]) -> str:
             return f"Contradicted for {short_name(name)}:{answer._finding.headline.removeprefix('Contradicted:')}"
     is_single = len(answers) + len(answers._unfinished) == 1  # a note under the table says why it has not passed
     exceptions = "" if is_single else "; ".join(_list_exceptions(records))
-    sentences = [_count_passes(answers, records), exceptions and as_sentence(exceptions)]
+    sentences = [_count_passes(answers, records), exceptions and as_sentence(exceptions), _offer_test(answers, records)]
     return " ".join([f"Test of the {'bound' if is_single else 'bounds'}: {answers.verdict}.", *filter(None, sentences)])
+
+
+def _are_cut(answers: Guarantees, records: Sequence[Record]) -> list[Record]:
+    """Return the settings whose runs are too short for a test because of our budget, and not by the user's steps."""
+    too_short = [one for one in records if math.isfinite(one.steps_to_test)]
+    return [one for one in too_short if "steps" in answers[one.setting.name].experiment._chosen]
+
+
+def _offer_test(answers: Guarantees, records: Sequence[Record]) -> str:
+    if not (cut := _are_cut(answers, records)):
+        return ""
+    needed = format_range([one.steps_to_test for one in cut], "{:,}".format)
+    if len({one.setting.name_of_runs for one in cut}) == 1:
+        return f"{ACCEPTED} the bound. Runs that test it need {needed} steps; {HOW_TO_TEST}."
+    return f"{ACCEPTED} the bounds. Runs that test them need {needed} steps; {HOW_TO_TEST}."
 
 
 def _count_passes(answers: Guarantees, records: Sequence[Record]) -> str:
     if is_all_too_short(records):
+        if len(_are_cut(answers, records)) == sum(one.bounded.has_bound for one in records):
+            return ""
         needed = format_range([one.steps_to_test for one in records if one.bounded.has_bound], "{:,}".format)
         return f"The runs are too short for it, and would need {needed} steps."
     total = len(answers) + len(answers._unfinished)

@@ -45,6 +45,8 @@ def settings_figure(
     asked = read_roles(first.labels, axes, roles or {})
     if axes[0] in X_LABELS and len(answers) == 1:
         return guarantees_figure(list(answers._shown.values()), None, path, axes[0], [None])
+    if axes[0] not in X_LABELS and answers._has_proofs:
+        answers = answers._without_untuned_runs
     layout = lay_out_plot(answers, axes, canvas.style().get("labels"))
     caption = caption_of_plot(layout, y, setup=False)
     if axes[0] in X_LABELS and ("ax" in canvas.style() or (len(answers) <= MOST_CURVES and not any(asked))):
