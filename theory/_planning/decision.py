@@ -357,9 +357,9 @@ class Task:
 
     problem: Oracle
     share: float
-    is_of_problem: bool = True  # False if its constants are those of an easier or a harder one
     _forecasts: dict[Row, Forecast] = field(default_factory=dict)
     _held_back: dict[Row, float] = field(default_factory=dict)  # step sizes that were proved
+    _is_of_problem: bool = field(default=True, init=False)  # or it has the constants of an easier or a harder one
 
     @cached_property
     def _x_star(self) -> np.ndarray:
@@ -397,7 +397,8 @@ class Task:
     def _with(self, constants: Constants) -> Task:
         """The same task for another class.  It has guarantees, and no runs."""
         forecasts = {row: ahead._for(constants) for row, ahead in self._forecasts.items()}
-        task = Task(self.problem, self.share, is_of_problem=False, _forecasts=forecasts)
+        task = Task(self.problem, self.share, forecasts)
+        task._is_of_problem = False
         vars(task)["constants"] = constants
         return task
 
@@ -443,7 +444,7 @@ class Task:
         )
         if proved.bound and proved.bound.steps_per_round != row.H:
             return Guarantee(why=f"its rate counts {proved.bound.steps_per_round} steps as a round, not {row.H}")
-        if proved.bound and self.is_of_problem:
+        if proved.bound and self._is_of_problem:
             fault = views._derived("_guarantees", "_FAULTS", proved.bound, row, self.problem, self._x0)
             if fault:
                 return Guarantee(why=str(fault))
