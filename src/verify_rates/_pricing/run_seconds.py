@@ -41,7 +41,7 @@ from verify_rates.theory._time_complexity.step_price import ARGUMENTS, INSTANT, 
 from verify_rates.theory._timeline import question
 from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers, timing
 from verify_rates.theory._timeline.asynchronous.work import asynchronous, roughly_asynchronous, work_of
-from verify_rates.theory._timeline.compute_times import read_compute
+from verify_rates.theory._timeline.compute_times import MeasuredTimes, read_compute
 from verify_rates.theory._timeline.line import is_simulated, timeline
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
 from verify_rates.theory._timeline.stragglers import varies
@@ -117,7 +117,11 @@ class RunClock:
             latency, bandwidth = self._recording.ranges(latency, bandwidth)
         asked["latency"] = LATENCY if latency is None else latency
         asked["bandwidth"] = BANDWIDTH if bandwidth is None else bandwidth
-        asked["compute"] = compute = read_compute(asked.get("compute", DEFAULT_COMPUTE), setup.problem.n)
+        given_compute = asked.get("compute", DEFAULT_COMPUTE)
+        if self._recording and setup.options.get("sampled") and isinstance(given_compute, MeasuredTimes):
+            warn_of_ignored("along a trace, each round of sampled workers is timed by the profile's slowest worker")
+            given_compute = max(given_compute)
+        asked["compute"] = compute = read_compute(given_compute, setup.problem.n)
         factors = asked.pop("relative_bandwidth", None)
         self._asked = asked
         self._given = _arguments(setup, asked)
