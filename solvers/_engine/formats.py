@@ -17,6 +17,8 @@ from verify_rates.solvers._engine.sampled.runs import prefers_arrays
 from verify_rates.solvers._losses import held_out_accuracy
 from verify_rates.solvers._user_errors import is_own
 
+_FEWEST_PASSES = 0.25  # over the samples, of one seed
+
 
 def _offers(plan: Plan, name: str) -> bool:
     is_ours = hasattr(type(plan.problem), name) and not is_own(plan.problem) and "grads" not in vars(plan.problem)
@@ -35,7 +37,7 @@ def with_products(plan: Plan, engine: str | ModuleType, dtype: object) -> Plan:
         return plan
     if _offers(plan, "_suits_tiles"):
         passes = plan.steps * step_work(plan, 1).samples / len(vars(plan.problem)["y"])
-        is_long = plan.steps > 1 and (passes >= 1 or may_be_rough())
+        is_long = plan.steps > 1 and (passes >= _FEWEST_PASSES or may_be_rough())
         products = "float32" if is_long and dtype is None and _tolerates_float32(plan) else "float64"
         return replace(plan, products=products) if is_long else plan  # a short run would not repay the conversion
     is_on_arrays = engine != "numba" and prefers_arrays(plan)

@@ -14,7 +14,7 @@ from verify_rates.problems._classes import right_answers
 from verify_rates.problems._gradient_accumulation import accumulated, with_full_passes
 from verify_rates.problems._known_constants import global_constants
 from verify_rates.problems._minimisers import minimiser_error
-from verify_rates.problems.families import _dense_scores, _softmax_newton, softmax
+from verify_rates.problems.families import _dense_scores, _softmax_newton, glm, softmax
 from verify_rates.problems.families._dense_scores import Accuracies
 
 pytestmark = pytest.mark.slow
@@ -84,6 +84,7 @@ def test_runs_on_large_data_measure_what_plain_ones_do(monkeypatch):
     monkeypatch.setenv("VERIFY_RATES_KEEP_THEOREMS", "0")
     plain = run()
     monkeypatch.setattr(softmax, "LARGE", 0)
+    monkeypatch.setattr(glm, "LARGE", 0)
     monkeypatch.setattr(softmax, "_IN_CACHE", 0)
     monkeypatch.setattr(_dense_scores, "SMALL_PRODUCT", 7000)  # so that there are several blocks
     large = run()

@@ -110,7 +110,7 @@ def test_only_runs_that_read_nothing_but_an_accuracy_multiply_in_float32():
         options = {"steps": 8, "measures": ACCURACY, "engine": "numpy"} | options
         return vr.simulate(method, problem, {"gamma": 0.1}, **options).settings.get("products")
 
-    assert products() == "float32" and products(steps=2) is None
+    assert products() == "float32" and products(steps=1) is None
     finer = ("function_gap", "distance", "grad_norm", "loss", "held_out_loss")
     assert {products(measures=[ACCURACY, name]) for name in finer} == {"float64"}
     assert products(dtype="float64") == products(keep_states=True) == products(measures=()) == "float64"
@@ -145,3 +145,19 @@ def test_a_large_network_finds_its_accuracy_in_float32(monkeypatch):
     assert [run.settings["dtype"] for run in (short, long, simulate(measures="loss"))] == ["float32", *["float64"] * 2]
     np.testing.assert_allclose(short.final["x"], long.final["x"], rtol=0, atol=1e-5)
     np.testing.assert_array_equal(short.values[ACCURACY], long.values[ACCURACY])
+
+
+@pytest.mark.parametrize("family", ["logistic", "svm"])
+def test_a_large_binary_model_has_the_plain_accuracies_and_minimiser(family, monkeypatch):
+    gen = np.random.default_rng(4)
+    A = gen.normal(size=(600, 64)) * np.geomspace(3, 0.03, 64)
+    options = {"data": (A, A @ gen.normal(size=64) + gen.normal(size=600) > 0), "held_out": 0.3, "lam": 1e-4}
+    plain = get_problem(family, **options)
+    points = np.r_[np.zeros((1, 64)), gen.normal(size=(5, 64)), [plain.constants.x_star]]
+    expected = [plain._held_out_accuracy(x) for x in points]
+    for name in ("LARGE", "_TILED_ENTRIES", "_DEAR_HESSIAN"):
+        monkeypatch.setattr(glm, name, 1)
+    monkeypatch.setattr(glm, "_COLUMNS_A_PRODUCT", 8)
+    large = get_problem(family, **options)
+    assert large._accuracies_at(points).tolist() == expected and plain._accuracies is None
+    np.testing.assert_allclose(large._minimiser(A.T @ A / 600), plain.constants.x_star, rtol=0, atol=1e-7)
