@@ -42,7 +42,7 @@ def _are_dealt_alike(one: Sharded, other: Sharded) -> bool:
 
 def find_shared_minimisers(problems: Iterable[object]) -> None:
     """Search before the problems go to other processes.  Each of these would search again, and get other last bits."""
-    for problem in problems:
-        if "_minimisers" in getattr(problem, "__dict__", ()):
-            assert isinstance(problem, _LinearProblem)
+    sharing = [one for one in problems if isinstance(one, _LinearProblem) and "_minimisers" in vars(one)]
+    for problem in sharing:
+        if sum(other._minimisers is problem._minimisers for other in sharing) > 1:
             _ = problem.constants
