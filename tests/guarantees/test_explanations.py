@@ -89,6 +89,12 @@ def test_a_start_along_a_steeper_direction_is_blamed_on_the_curvature():
     assert cause.learning_rate == 0.5  # it was given
 
 
+def test_no_row_has_a_learning_rate_at_which_the_runs_would_diverge():
+    """The steps soon lie in the flat direction, but the steep one still limits them."""
+    explanation = checked("gd", **parabolas([1.0, 1e-3], curvatures=(0.01, 1.0))).explain()
+    assert all(cause.learning_rate < 2.1 for cause in explanation.causes) and explanation.unexplained > 1 / 3
+
+
 def test_the_variances_and_the_loss_are_those_of_the_measured_assumptions():
     experiment = vr.Experiment("ef_sgd(lr=0.5)", SMALL.replace(")", ", batch=4)"), compressor="topk:3", **QUICK)
     columns = vr.simulate(experiment.replace(steps=48)).assumptions(points=STOPS).columns

@@ -11,9 +11,9 @@ from collections.abc import Iterator, Mapping
 from typing import NamedTuple, cast
 
 from verify_rates._experiment.times import name_error
+from verify_rates._guarantees.explained_times import Cause, roughly
 from verify_rates._guarantees.explanation.met_constants import MetConstants
 from verify_rates._guarantees.explanation.question import Question, Search
-from verify_rates._guarantees.explanation.result import Cause, roughly
 from verify_rates._support.progress import doing
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.compressors.common import RandK

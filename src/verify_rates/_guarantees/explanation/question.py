@@ -33,6 +33,7 @@ class Question:
     take: Take
     target: float
     open_names: frozenset[str]
+    largest_rate: float = math.inf
 
     def with_parts(self, parts: Mapping[str, object]) -> Question:
         """Return it with these fields, and with the other parts as arguments.  None drops an argument."""
@@ -45,7 +46,8 @@ class Question:
         """Return it with a multiple of this hyper-parameter, unless the user has given that."""
         if name not in self.open_names:
             return self
-        return replace(self, hyper={**self.hyper, name: round_to_digits(factor * self.hyper[name], DIGITS)})
+        value = min(factor * self.hyper[name], self.largest_rate if name == "gamma" else math.inf)
+        return replace(self, hyper={**self.hyper, name: round_to_digits(value, DIGITS)})
 
     def rounds(self, to_beat: float = math.inf) -> float:
         """Return inf without a bound, or if quadratics show that it cannot beat so many rounds."""

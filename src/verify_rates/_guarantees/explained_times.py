@@ -96,13 +96,13 @@ class Explanation(_Shown):
             ("proved", None, self.proved_rounds, self.proved_rate),
             *((cause.text, cause.factor, cause.rounds, cause.learning_rate) for cause in self.causes),
             ("not explained", self.unexplained, None, None),
-            ("tuned runs", None, self.tuned_rounds, self.tuned_rate),
+            ("the runs", None, self.tuned_rounds, self.tuned_rate),
         ]
         cells = [["", "factor", "rounds" if self.steps_per_round > 1 else "steps", "lr"]]
         cells += [[text, *("" if one is None else roughly(one) for one in numbers)] for text, *numbers in rows]
         width = max(len(text) for text, *_ in cells)
         table = [f"  {text:{width}}{factor:>8}{rounds:>9}{rate:>9}".rstrip() for text, factor, rounds, rate in cells]
-        headline = f"The proved time is {roughly(self.ratio)} times the tuned one. An estimate of the causes:"
+        headline = f"The proved time is {roughly(self.ratio)} times that of the runs. An estimate of the causes:"
         return [[headline, *table, *map(wrapped, self.notes)]]
 
 
