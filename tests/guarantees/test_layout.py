@@ -107,7 +107,7 @@ def test_the_user_overrules_the_roles_and_the_cost(sweep):
         ({"x": "steps", "y": "bits"}, "another quantity"),
         ({"x": "bandwidth", "y": "hours"}, "y axis"),
         ({"x": "bandwidth", "y": "latency", "style": "tau"}, "no line styles"),
-        ({"x": "bandwidth", "colors": {"tau=3": "red"}}, "give hue='tau'"),
+        ({"x": "bandwidth", "hue": "compressor", "colors": {"tau=3": "red"}}, "give hue='tau'"),
     ],
 )
 def test_a_wrong_role_is_refused(options, said, sweep):
@@ -119,6 +119,7 @@ def test_labels_name_the_colours_or_whole_rivals(sweep):
     assert keys_of(sweep.plot(x="bandwidth", labels=list("abc"))) == [*"abc", "τ = 0", "τ = 3"]
     assert keys_of(sweep.plot(x="bandwidth", labels=list("abcdef"))) == list("abcdef")
     assert "ours" in keys_of(sweep.plot(x="bandwidth", labels={"topk:5% tau=3": "ours"}))
+    assert keys_of(sweep.plot(x="bandwidth", colors={"tau=3": "red"}))[:2] == ["τ = 0", "τ = 3"]
     assert r"{dense, $\tau = 3$}" in sweep.latex(labels={"identity": "dense"})
 
 

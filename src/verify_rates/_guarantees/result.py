@@ -227,7 +227,7 @@ class Guarantee(Told):
         """The runs under the bound; ``x`` and ``network`` are those of :meth:`History.plot`."""
         return views.figure(self, path, x=x, network=network, style=style)
 
-    @cached_property
+    @property
     def _as_sweep(self) -> Guarantees:
         return cast("Guarantees", views._derived("_guarantees", "_SWEEPS", self))
 

@@ -115,10 +115,10 @@ class Layout:
         Each combination of the quantities in ``whole`` needs its own colour, as do those that the user's labels name.
         """
         free = self.without([*self.axes, *idle, *itertools.chain(*asked)])
-        whole = max(whole, self.labelled_together, key=len)
-        hue = (
-            asked.hue or tuple(name for name in self.rivals_first if name in free and name in whole) or self._lead(free)
-        )
+        coloured = {*whole, *self.labelled_together} & set(free)
+        constant = {name for name in self.rivals if self.count((name,)) == 1}
+        hue = tuple(name for name in self.rivals_first if name in free and name in coloured | constant)
+        hue = asked.hue or (hue if coloured else self._lead(free))
         hue = hue if is_coloured else ()
         rest = self.without(hue, free)
         competing = [name for name in rest if hue and name in self.rivals and 1 < self.count((name,)) <= MOST_STYLES]

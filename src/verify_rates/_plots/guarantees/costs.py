@@ -204,6 +204,11 @@ def _count_fitting(texts: Sequence[str], inches: float) -> int:
     return max(1, int(inches / LETTER_WIDTH / (max(map(len, texts)) + 1)))
 
 
+def slant(texts: Sequence[str], inches: float) -> dict:
+    """Return the options of ticks, which are slanted if they would not fit side by side."""
+    return {"rotation": 30, "ha": "right"} if _count_fitting(texts, inches) < len(texts) else {}
+
+
 def place_settings(axes: Axes, layout: Layout) -> dict[str, float]:
     """Set up the axis, and return each setting's place on it.  Values that are no numbers stand side by side."""
     (x,), inches = layout.axes, axes.bbox.width / axes.figure.dpi
@@ -222,8 +227,7 @@ def place_settings(axes: Axes, layout: Layout) -> dict[str, float]:
         axes.set_xticks([numbers[index] for index in shown], [texts[index] for index in shown])
     else:
         numbers = list(range(len(examples)))
-        slanted: dict = {"rotation": 30, "ha": "right"} if _count_fitting(texts, inches) < len(texts) else {}
-        axes.set_xticks(numbers, texts, **slanted)
+        axes.set_xticks(numbers, texts, **slant(texts, inches))
         axes.set_xlim(-0.5, len(numbers) - 0.5)
     axes.set_xticks([], minor=True)
     axes.set_xlabel(label)

@@ -67,7 +67,7 @@ class Looks:
         given = canvas.style().get("colors")
         self._is_colour_map = isinstance(given, str) and given in mpl.colormaps and len(layout.axes) == 2
         colours, self._other_colours = layout.by_values(None if self._is_colour_map else given, "colors", asked.hue)
-        self.layout, self.whole = layout, max([whole, *(some for some, _ in colours if len(some) > 1)], key=len)
+        self.layout, self.whole = layout, (*whole, *(name for some, _ in colours for name in some))
         self.roles = layout.assign_roles(asked, idle=idle, whole=self.whole)
         hue = self.roles.hue
         self._hues, self._styles = split(layout.records, hue), split(layout.records, self.roles.style)

@@ -18,7 +18,7 @@ from verify_rates._guarantees.sweep.record import Quantities, Record, split
 from verify_rates._guarantees.sweep.standings import LAST, Rank, rank_race
 from verify_rates._guarantees.verdict import Verdict
 from verify_rates._plots import canvas
-from verify_rates._plots.guarantees.costs import name_axis
+from verify_rates._plots.guarantees.costs import name_axis, slant
 from verify_rates._plots.guarantees.looks import Looks, draw_legend
 from verify_rates._plots.guarantees.panels import PAGE_WIDTH, Grid, arrange
 from verify_rates._plots.maps.cells import TINT, fill_cell, frame_cells, shade_costs
@@ -33,6 +33,7 @@ LETTER_WIDTH, LINE_HEIGHT, MARGIN = 0.042, 0.115, 0.6  # inches: of that text, a
 TINTS = {Rank.FIRST: TINT, Rank.UNRANKED: 0.0}
 PALE = 0.12
 NUMBER_LETTERS = 9
+ANY_ROOM = 100  # inches; the ticks of the y axis do not stand side by side
 
 
 def draw_map(layout: Layout, asked: Roles) -> tuple[Figure, Looks]:
@@ -96,9 +97,9 @@ def _draw_panel(
     layout, inches = looks.layout, axes.bbox.width / axes.figure.dpi
     frame_cells(axes, *(layout.count((name,)) for name in layout.axes))
     orders = []
-    for axis, name, room in zip((axes.xaxis, axes.yaxis), layout.axes, (inches, math.inf), strict=True):
-        label, examples, texts = name_axis(layout, name, min(room, 1e3))
-        axis.set_ticks(np.arange(len(texts)) + 0.5, texts)
+    for axis, name, room in zip((axes.xaxis, axes.yaxis), layout.axes, (inches, ANY_ROOM), strict=True):
+        label, examples, texts = name_axis(layout, name, room)
+        axis.set_ticks(np.arange(len(texts)) + 0.5, texts, **slant(texts, room))
         axis.set_label_text(label)
         orders.append([one.setting.typed(name) for one in examples])
     colours, scale = shade_costs([cell.value for cell in block.cells.values() if 0 < cell.value < math.inf] or [1])
