@@ -101,17 +101,18 @@ class ValueTuner:
     def _rank_confirmed(self, space: SearchSpace) -> list[Found]:
         if self.needs_grid(space):
             self._tuner.leader_on(space)  # if no run has reached the target, this confirms the nearest
-        return self._rank(space, self._tuner.measured.list_confirmed())
+        # Among many trials, tuned values win by luck unless they are clearly better than the usual ones.
+        return self._rank(space, self._tuner.measured.list_confirmed(), factor_of_usual=BETTER)
 
-    def _rank(self, space: SearchSpace, runs: Iterable[Found]) -> list[Found]:
-        """Sort the runs that this network offers.  Tuned values must be clearly better than the usual ones."""
+    def _rank(self, space: SearchSpace, runs: Iterable[Found], factor_of_usual: float = 1) -> list[Found]:
+        """Sort the runs that this network offers by their seconds, and those that miss the target by their errors."""
         grid = _without_values(space) if self._has_open_values else space
 
         def is_offered(choice: Choice) -> bool:
             return Choice({name: choice[name] for name in grid.values if name in choice}) in grid
 
         def cost(found: Found) -> tuple[float, float]:
-            run, factor = found.tuned.convergence, BETTER if found.choice in space else 1
+            run, factor = found.tuned.convergence, factor_of_usual if found.choice in space else 1
             return factor * space.seconds(found.choice, run.steps), run.relative_error if math.isinf(run.steps) else 0
 
         return sorted((found for found in runs if is_offered(found.choice)), key=cost)
