@@ -65,6 +65,7 @@ class Hint(enum.Enum):
     ONE_WORKER = ("one worker (n=1)", "one worker (--workers 1)")
     NONCONVEX = ("nonconvex functions (functions='smooth')", "nonconvex functions (--functions smooth)")
     DETAILS = ("More: .details()", "More: --details")
+    EXPLAIN = (".explain() estimates why", "--explain estimates why")
     REPORT = ("A page for a review: vr.write_html", "A page for a review: --html FILE")
     ROUND_LENGTH = ("over={'H': [...]} chooses the H", "--over H=... chooses the H")
 

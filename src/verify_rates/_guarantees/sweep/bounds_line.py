@@ -11,7 +11,10 @@ from verify_rates._guarantees.result import Guarantees
 from verify_rates._guarantees.sweep.record import Record
 from verify_rates._guarantees.sweep.remarks import as_sentence, name_some
 from verify_rates._guarantees.verdict import ACCEPTED, HOW_TO_TEST, Verdict, name_runs
-from verify_rates._pricing.number_formats import format_range
+from verify_rates._pricing.number_formats import format_range, format_ratio
+from verify_rates.theory._symbolic.vectors.hints import Hint
+
+FAR_APART = 10  # proved over tuned steps
 
 
 def is_all_too_short(records: Sequence[Record]) -> bool:
@@ -47,6 +50,16 @@ def _offer_test(answers: Guarantees, records: Sequence[Record]) -> str:
     if len({one.setting.name_of_runs for one in cut}) == 1:
         return f"{ACCEPTED} the bound. Runs that test it need {needed} steps; {HOW_TO_TEST}."
     return f"{ACCEPTED} the bounds. Runs that test them need {needed} steps; {HOW_TO_TEST}."
+
+
+def offer_explanation(records: Sequence[Record]) -> Iterator[str]:
+    ratios = [
+        one.checked.costs["proved"].steps / one.cost.steps
+        for one in records
+        if one.was_tuned and one.has_comparable_bound and 0 < one.cost.steps < math.inf
+    ]
+    if max(ratios, default=0) > FAR_APART:
+        yield f"{Hint.EXPLAIN} the proved costs are {format_range(ratios, format_ratio)} times the tuned ones."
 
 
 def _count_passes(answers: Guarantees, records: Sequence[Record]) -> str:
