@@ -136,9 +136,11 @@ def _write_block(block: Block, like: Block, records: Sequence[Record]) -> dict[s
             return format_last_value(block.unit, value)
         return format_entry(value / scale, is_count=block.unit in ("rounds", "steps"))
 
-    written = {}
+    written, has_intervals = {}, block.kind == cells.RUNS and any(one.has_interval for one in block.cells.values())
     for record in records:
         name, cell = record.setting.name, block.of(record)._replace(missing=MISSING)
         interval = cell.write_interval(write, "--") if math.isfinite(cell.value) else ""
+        if has_intervals and record.timed.seeds > 1 and math.isfinite(cell.value):  # all seeds may need equal rounds
+            interval = interval or f"{write(cell.value)}--{write(cell.value)}"
         written[name] = Cell(cell.write(write), interval, name in leaders)
     return written

@@ -50,7 +50,7 @@ from verify_rates.solvers._engine.run_cache import keeping_runs
 from verify_rates.solvers._losses import LOSSES, rises
 
 ONE_PANEL = (3.4, 2.2)  # inches
-MANY_PANELS = 6
+MANY_PANELS, STRAGGLER = 6, 10
 SPIKE = 1.5  # a mean that rises by this factor from one record to the next
 BELOW_TARGET = 100  # unless the user has given their steps, runs are drawn down to the target over this factor
 ROUNDING_LEVEL, SOLVED = 1e-26, 1e-12  # of the initial error; if a run falls to the first, a panel ends at the second
@@ -192,6 +192,12 @@ def _cost_of_arrival(series: _Series, unit: str) -> float:
     return series.record.cost.of(unit) if unit in UNITS else float(series.convert(np.array([series.arrival]), unit)[0])
 
 
+def _has_straggler(curves: Sequence[Curve]) -> bool:
+    """Return whether one setting reaches the target so late that a linear axis would squeeze most of the others."""
+    arrivals = [curve.arrival for curve in curves if math.isfinite(curve.arrival)]
+    return bool(arrivals) and max(arrivals) > STRAGGLER * float(np.median(arrivals)) > 0
+
+
 def _evenly_recorded(curve: Curve) -> Curve:
     """Early records are denser.  On a linear axis, spikes that only these can show would seem to end."""
     gaps = np.diff(curve.cost)
@@ -212,7 +218,7 @@ def _draw_runs(axes: Axes, panel: _Panel, looks: Looks, scale: str | None) -> tu
     is_timed = has_times and (rises(measure) or any(one.drawn.is_tuned for one in panel.rivals))
     target = value_at_target(first.runs, measure, first.record.target) if is_timed else None
     curves = [_make_curve(one, panel.unit) for one in panel.rivals]
-    scale = scale or ("symlog" if needs_log_axis(curves) else "linear")
+    scale = scale or ("symlog" if needs_log_axis(curves) or _has_straggler(curves) else "linear")
     curves = list(map(_evenly_recorded, curves)) if scale == "linear" else curves
     own = [looks.of(one.record) for one in panel.rivals]
     # Without noise, dashes show curves that coincide.  Noise would turn them into dots.
