@@ -39,15 +39,19 @@ def arrival(times: np.ndarray, errors: np.ndarray, eps: float) -> float:
 def arrival_of_seeds(times: np.ndarray, errors: np.ndarray, eps: float, *, is_noisy: bool = False) -> float:
     """Estimate the arrival of the expected error from the errors of some seeds, which have a row each.
 
-    Their mean arrives in its first lucky dip, with three seeds about 10 % too early.  So around that time t, from
-    ``t/STAYS`` to ``STAYS * t``, it is moved towards a parabola in log(t).  It loses the share of its deviations that
-    the scatter between the seeds explains, and so keeps the ripples that all seeds have, as with momentum.  A single
-    seed shows no scatter, and loses all deviations if it ``is_noisy``.
+    The mean of three seeds is about 10 % too early, for two reasons.  Both are estimated around its arrival t, from
+    ``t/STAYS`` to ``STAYS * t``:
+
+    1. It arrives in its first lucky dip.  So it is moved towards a parabola in log(t), and loses the share of its
+       deviations that the scatter between the seeds explains.  It keeps the ripples that all seeds have, as with
+       momentum.  A single seed shows no scatter, and loses all deviations if it ``is_noisy``.
+    2. Errors are skewed, so a few seeds mostly lack the high ones.  The median of a gamma variable lies below its mean
+       by about the share ``variance/(3 mean^2)``, which is added.
 
     >>> times, dip = np.arange(41.0), np.arange(41) == 17
     >>> errors = np.exp(1 - times / 20) - 0.6 * dip * np.array([[0], [0], [1]])
     >>> round(arrival(times, errors.mean(axis=0), 1)), round(arrival_of_seeds(times, errors, 1))
-    (17, 19)
+    (17, 20)
     """
     mean = errors.mean(axis=0)
     first = arrival(times, mean, eps)
@@ -61,8 +65,10 @@ def arrival_of_seeds(times: np.ndarray, errors: np.ndarray, eps: float, *, is_no
     of_noise = deviations.var(axis=0, ddof=1).sum() / len(errors) if len(errors) > 1 else size * is_noisy
     if not (size and of_noise):
         return first
+    variance = errors[:, near].var(axis=0, ddof=1).sum() / len(errors) if len(errors) > 1 else 0
+    lift = 1 + variance / (3 * mean[near] @ mean[near])
     mean[near] -= min(1, of_noise / size) * of_mean
-    return arrival_if_continued(times, mean, eps)
+    return arrival_if_continued(times, lift * mean, eps)
 
 
 def arrival_if_continued(times: np.ndarray, errors: np.ndarray, eps: float) -> float:

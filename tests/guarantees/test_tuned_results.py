@@ -157,7 +157,7 @@ def test_the_usual_values_are_tuned_if_fresh_seeds_reject_the_tuned_ones(monkeyp
 # --- a winner stays at its target ---
 
 
-@pytest.mark.slow
+@pytest.mark.exhaustive
 def test_the_floor_of_a_loss_with_corners_lies_below_the_target():
     rng = np.random.default_rng(0)
     A, truth = rng.normal(size=(40, 20)) / 20, rng.normal(size=20)
@@ -215,6 +215,15 @@ def test_three_seeds_do_not_reach_the_target_too_early():
     samples = expected * rng.gamma(25, 1 / 25, size=(100, 3, len(times)))
     assert np.median([arrival(times, errors.mean(axis=0), 1) for errors in samples]) < 0.9 * 79
     assert np.median([arrival_of_seeds(times, errors, 1) for errors in samples]) == pytest.approx(79, rel=0.05)
+
+
+@pytest.mark.slow
+def test_three_seeds_with_skewed_errors_do_not_either():
+    rng, times = np.random.default_rng(0), np.arange(0.0, 600, 4)
+    levels = rng.gamma(1, size=(1000, 3, 1)) * (1 + 0.01 * rng.standard_normal((1000, 3, len(times))))
+    samples = levels * 100 / (times + 1)
+    assert np.median([arrival(times, errors.mean(axis=0), 1) for errors in samples]) < 0.92 * 99
+    assert np.median([arrival_of_seeds(times, errors, 1) for errors in samples]) == pytest.approx(99, rel=0.06)
 
 
 @pytest.mark.parametrize("noise", [0, 1e-3])

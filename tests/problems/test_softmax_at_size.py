@@ -108,7 +108,8 @@ def test_runs_search_for_the_minimiser_only_if_they_measure_by_it(engine, search
     assert searches == [problem]
 
 
-def test_tuning_for_an_accuracy_needs_no_minimiser(searches):
+def test_tuning_for_an_accuracy_on_large_data_needs_no_minimiser(searches, monkeypatch):
+    monkeypatch.setattr("verify_rates._tuning.question.task.MUCH_DATA", 0)
     options = {"measure": "held_out_accuracy", "target": "70%", "engine": "numpy", "seeds": 4}
     experiment = vr.Experiment("sgd", draw(0), **options)
     trial = vr.simulate("sgd", experiment.problem, {"lr": 0.1}, steps=1, measures=["held_out_accuracy"])
