@@ -191,7 +191,7 @@ def _list_widths(section: Section, shown: range) -> list[float]:
 
 
 def _find_spare_room(sections: Sequence[Section], columns: int, width: float) -> float:
-    titles = [_title_row(one, head.title) for one in sections for head in (one, *one.groups)]
+    titles = [_title_row(one, title) for one in sections for title in (one.title, *(head.title for head in one.groups))]
     rows = [*titles, *(row for section in sections for row in section.rows)]
     of_labels = max(_width_of_line(line, row) for row in rows for line in _break_label(row))
     blocks = [_list_widths(section, shown) for section in sections for shown in _fold(section, columns)]

@@ -29,7 +29,7 @@ def with_brief_caveats(records: Sequence[Record], *, has_order: bool) -> list[Re
 
 
 def _list_brief(record: Record, *, has_order: bool) -> Iterator[Caveat]:
-    _, *remarks = [one for one in record.caveats if one.kind is Kind.BOUND] or [None]
+    remarks = [one for one in record.caveats if one.kind is Kind.BOUND][1:]  # the first one gives the reason
     is_in_doubt = record.verdict is Verdict.CONTRADICTED or record.is_suspect
     keeps_bounds = not has_order or is_in_doubt or record.bounded.has_claim
     for caveat in record.caveats:

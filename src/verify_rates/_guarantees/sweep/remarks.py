@@ -71,7 +71,7 @@ def merge_numbers(texts: Iterable[str]) -> dict[str, str]:
     kinds: dict[tuple[str, ...], list[str]] = {}
     for text in dict.fromkeys(texts):
         kinds.setdefault(tuple(NUMBER.split(text)[::2]), []).append(text)
-    merged = {}
+    merged: dict[str, str] = {}
     for words, own in kinds.items():
         columns = zip(*map(NUMBER.findall, own), strict=True)
         ends = [sorted(numbers, key=lambda number: float(number.replace(",", ""))) for numbers in columns]

@@ -15,15 +15,15 @@ LONG = 1e3  # the ratio of the ends from which powers of ten are easier to read
 
 
 class _EnoughTicks(ticker.Locator):
-    def __call__(self) -> np.ndarray:
+    def __call__(self) -> list[float]:
         assert isinstance(self.axis, Axis)
         low, high = sorted(self.axis.get_view_interval())
         powers = 10.0 ** np.arange(math.floor(math.log10(low)), math.ceil(math.log10(high)) + 1)
         for mantissas in MANTISSAS:
             ticks = np.outer(powers, mantissas).ravel()
             if len(ticks := ticks[(low <= ticks) & (ticks <= high)]) >= LEAST_TICKS:
-                return ticks[:: math.ceil(len(ticks) / MOST_TICKS)]
-        return np.asarray(
+                return ticks[:: math.ceil(len(ticks) / MOST_TICKS)].tolist()
+        return list(
             ticker.MaxNLocator(MOST_TICKS - 1, steps=(1, 2, 5, 10), min_n_ticks=LEAST_TICKS).tick_values(low, high)
         )
 
@@ -44,7 +44,7 @@ class _PlainNumbers(ticker.Formatter):
         return f"${factor}10^{{{int(exponent)}}}$"
 
 
-def as_percent(fraction: float, _: int | None) -> str:
+def as_percent(fraction: float, _: float) -> str:
     return f"{100 * fraction:g} %"
 
 

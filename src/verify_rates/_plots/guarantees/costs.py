@@ -40,7 +40,7 @@ from verify_rates._support.plain_data import no_formula
 from verify_rates.solvers._losses import rises
 
 AXES = {"delta": r"compression ratio $\delta$", "tau": r"delay $\tau$", "H": "local steps $H$", "lr": "learning rate"}
-DASHES = {"proved": "--", "claimed": ":", cells.UNTUNED: "-."}  # beside the runs in one panel
+DASHES: dict = {"proved": "--", "claimed": ":", cells.UNTUNED: "-."}  # beside the runs in one panel
 LEAST_HEIGHT = 0.5  # of a panel; if the bounds would leave the runs less, they get their own
 LEAST_RANGE, MARGIN = 1.5, 0.07  # the ratio of the ends of an axis, so that ties look alike; and a share of its length
 SAME_PLACE, SHIFT = 1.5, 2.2  # points; curves that are closer than the first are moved apart by the second
@@ -176,10 +176,10 @@ def _draw_intervals_apart(axes: Axes, curves: Sequence[tuple[Line2D, Sequence[ce
         else:
             groups.append([index])
     shifts = {index: SHIFT * (place - (len(group) - 1) / 2) for group in groups for place, index in enumerate(group)}
-    for index, (line, own) in enumerate(curves):
+    for index, (line, points) in enumerate(curves):
         effects: list = [Stroke(offset=(shifts[index], 0))] if shifts[index] else []
         line.set_path_effects(effects)
-        for place, cell in zip(np.asarray(line.get_xdata()), own, strict=True):
+        for place, cell in zip(np.asarray(line.get_xdata()), points, strict=True):
             if cell.has_interval:  # one without an upper end reaches the top
                 top = cell.high if math.isfinite(cell.high) else axes.get_ylim()[1]
                 axes.vlines(place, cell.low, top, color=line.get_color(), linewidth=0.8, path_effects=effects)

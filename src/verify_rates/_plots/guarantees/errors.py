@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Hashable, Mapping, Sequence
 from contextlib import nullcontext
 from pathlib import Path
 from typing import NamedTuple, cast
@@ -112,12 +112,13 @@ def errors_figure(
     # Rivals must agree on their first measure.  Each further one has panels for those that record it.
     measures = dict.fromkeys(one.further_measure for one in sorted(series, key=lambda one: one.measure_number))
     by_kind = {(one.further_measure, one.record.setting.name): one for one in series}
-    kinds = {
+    kinds: dict[Hashable, Roles] = {
         (measure, unit): _choose_panels(looks, asked, idle[unit], has_dashes=not bounds)
         for measure, unit in itertools.product(measures, units)
     }
     with nullcontext() if "ax" in canvas.style() else venue_styles.context(canvas.settings("neurips")):
-        grid, has_bounds, targets = Grid(arrange(layout, kinds), ONE_PANEL), False, {}
+        grid, has_bounds = Grid(arrange(layout, kinds), ONE_PANEL), False
+        targets: dict[Axes, float] = {}
         looks.is_fine = len(grid.panels) > MANY_PANELS
         for panel, axes in grid:
             measure, unit = cast(tuple[str, str], panel.kind)

@@ -9,7 +9,6 @@ from typing import NamedTuple
 
 import numpy as np
 from matplotlib.axes import Axes
-from matplotlib.figure import Figure
 
 from verify_rates._guarantees.sweep.layout import MOST_COLUMNS, Layout, Roles
 from verify_rates._guarantees.sweep.record import Quantities, Record, key_of
@@ -62,7 +61,7 @@ class Grid:
             self.figure, axes = canvas.new_axes(*size)
             self._rows = [[(self.panels[0], axes)]]
             return
-        self.figure: Figure = canvas.new_figure(PAGE_WIDTH, 1)
+        self.figure = canvas.new_figure(PAGE_WIDTH, 1)
         if canvas.is_narrow(self.figure):
             most_across = 1 if len(self.panels) <= FEW else min(most_across, FEW)
         longest = max(map(len, rows))

@@ -74,7 +74,8 @@ def _draw_untuned_in_panels(answers: Guarantees, layout: Layout, asked: Roles) -
     idle = list_idle(layout.records[0].setting, layout.axes[0])
     looks = Looks(layout, asked, idle=idle, whole=layout.rivals if layout.count(layout.rivals) <= MOST_CURVES else ())
     roles = looks.roles._replace(style=(), row=(*looks.roles.style, *looks.roles.row))
-    grid, kinds = Grid(arrange(layout, {"": roles}), SIZE), {}
+    grid = Grid(arrange(layout, {"": roles}), SIZE)
+    kinds: dict = {}
     for panel, axes in grid:
         records = [own[0] for own in split(panel.records, roles.hue).values()]
         with canvas.restyled({"ax": axes}):
