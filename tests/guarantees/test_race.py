@@ -87,3 +87,9 @@ def test_a_race_finds_the_time_of_the_plain_search_in_fewer_steps(method, steps_
     monkeypatch.setattr(race, "can_pause", lambda _: False)
     plain = tune_experiment(question(TASK.replace(method=method)))
     assert raced.steps <= plain.interval[1] and raced_steps < sum(steps_taken)
+
+
+def test_a_race_that_misses_the_target_looks_as_far_as_plain_runs():
+    task = TASK.replace(target="99.9%")
+    cut = tune_experiment(TuningQuestion(task, setup_of(first_step(task)), ACCURACY, 100))
+    assert math.isnan(cut.steps) and cut.least_steps == 150
