@@ -10,7 +10,7 @@ import verify_rates as vr
 from verify_rates._compare.answer.comparison import long_text
 from verify_rates._compare.answer.result import Basis
 from verify_rates._compare.study import StudyBuilder
-from verify_rates._compare.theory import rates
+from verify_rates._guarantees import run_rate
 from verify_rates._tuning.question.entries import read_entries
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
@@ -201,13 +201,13 @@ def test_local_steps_with_weights_get_their_theorem():
 @pytest.mark.exhaustive
 def test_a_floor_that_stays_is_named_without_tuning(monkeypatch):
     targets = []
-    rate = rates.rate
+    rate = run_rate.rate
 
     def recorded(*arguments, **options):
-        targets.append(options["target"])
+        targets.append(options.get("target"))
         return rate(*arguments, **options)
 
-    monkeypatch.setattr(rates, "rate", recorded)
+    monkeypatch.setattr(run_rate, "rate", recorded)
     options = {"problem": "sigmoid(n=4, samples=80, lam=0.01, batch=4)", "delta": 0.5, "formula_seconds": 0}
     study, text = study_of("dgc_residual(beta=0.5)", worst_case=True, **options)
     assert study.points[0].bound == math.inf and study.least_promised > 0.001
