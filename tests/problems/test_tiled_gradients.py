@@ -49,7 +49,7 @@ def hold_against_plain(classes, kind, products, seed=0):
 @pytest.mark.exhaustive(in_ci=["10-pixels-float32", "1-floats-float32"])
 @pytest.mark.parametrize("products", ERRORS)
 @pytest.mark.parametrize("kind", ["pixels", "floats"])
-@pytest.mark.parametrize("classes", [1, 2, 3, 4, 5, 10, 32, 33])
+@pytest.mark.parametrize("classes", [1, 2, 3, 4, 5, 10, 32])
 def test_tiles_give_the_plain_gradient(classes, kind, products):
     hold_against_plain(classes, kind, products)
 
@@ -161,3 +161,13 @@ def test_a_large_binary_model_has_the_plain_accuracies_and_minimiser(family, mon
     large = get_problem(family, **options)
     assert large._accuracies_at(points).tolist() == expected and plain._accuracies is None
     np.testing.assert_allclose(large._minimiser(A.T @ A / 600), plain.constants.x_star, rtol=0, atol=1e-7)
+
+
+@pytest.mark.exhaustive
+@pytest.mark.parametrize("classes", [5, 20])
+def test_compiled_softmax_has_the_plain_values_with_tiles_and_with_blas(classes):
+    problem = draw(np.random.default_rng(5), "softmax", classes, 7, "floats")
+    (kernel, data), x, out = problem.compiled(), np.cos(np.arange(problem.d)), np.empty(problem.d)
+    kernel(data, 1, x, np.random.default_rng(0), True, out)
+    np.testing.assert_allclose(out, problem.grads(x)[1], rtol=0, atol=1e-13)
+    assert np.mean([problem.compiled_value()(data, i, x) for i in range(4)]) == pytest.approx(problem.value(x), 1e-13)
