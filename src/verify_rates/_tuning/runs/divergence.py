@@ -14,7 +14,7 @@ FAR_ABOVE = 10  # times a reference error; noise does not keep an error so far a
 VISIBLE_FACTOR = 2  # the least factor that counts as a rise or a fall
 LAST_PART = 20  # the last twentieth stands for the end of a run, whose error may oscillate
 FEWEST_LATE_RECORDS = 8  # that can show a floor
-JITTER = 2  # standard errors of the fall between two quarters
+JITTER = 2  # standard errors that chance explains
 NO_FALL = 1e-6  # of the expected fall
 LONG_ENOUGH = 4  # times the steps to the target; in a shorter run, the noise of a few seeds does not average out
 
@@ -33,13 +33,23 @@ def ends_far_above(errors: np.ndarray, reference: float) -> bool:
 
 
 def leaves_target(
-    steps: np.ndarray, errors: np.ndarray, eps: float, needed: float, *, is_noisy: bool, is_convex: bool
+    steps: np.ndarray,
+    errors: np.ndarray,
+    eps: float,
+    needed: float,
+    *,
+    is_noisy: bool,
+    is_convex: bool,
+    has_few_seeds: bool = False,
 ) -> bool:
     """Return whether a run that reaches eps in about the ``needed`` steps later lies above it.
 
     Noise leaves a floor at a constant step size, and so do the corners of a loss.  So the mean over the second half of
     the later steps decides.  It gets no tolerance, since a run also passes the target if its floor is just above it.
     Without convexity, the gradient may rise for a while as a run leaves a plateau, so both halves must lie above.
+
+    Many seeds would show that a floor just at the target is reached late or never.  If the time ``has_few_seeds``, the
+    floor must instead lie below the target beyond its own uncertainty.
 
     Beyond the stable step sizes, a logistic loss does not blow up: its error cycles, or returns in short bursts, which
     a mean can miss.  So in a convex run without noise, a single high error decides too.
@@ -54,6 +64,9 @@ def leaves_target(
     False
     >>> leaves_target(steps, np.r_[9, 0.9, 0.9, np.full(57, 1.2)], 1, 1, is_noisy=False, is_convex=False)
     True
+    >>> close = 0.95 + 0.4 * (-1) ** steps
+    >>> [leaves_target(steps, close, 1, 1, is_noisy=True, is_convex=True, has_few_seeds=few) for few in (False, True)]
+    [False, True]
     """
     if (own_steps := arrival(steps, errors, eps)) < np.inf:  # `needed` may be an estimate
         needed = max(needed, own_steps)
@@ -62,7 +75,8 @@ def leaves_target(
         return True
     if steps[-1] < LONG_ENOUGH * needed:
         return False
-    first, second = (half.mean() for half in np.array_split(later, 2))
+    margin = JITTER if is_noisy and has_few_seeds else 0
+    first, second = (half.mean() + margin * half.std() / np.sqrt(len(half)) for half in np.array_split(later, 2))
     return bool(second > eps and (is_convex or first > eps))
 
 

@@ -16,9 +16,9 @@ from verify_rates.solvers._user_errors import is_own
 
 MOST_SEEDS = 256  # of a reported time
 MOST_SEEDS_ON_A_MAP = 64  # since it has many cells
-COSTLY_FACTOR = 4  # a noisy time may get so many times the usual seeds, unless its runs are dear
+COSTLY_FACTOR = 4  # a noisy time may get so many times the usual seeds, unless its runs are expensive
 PRECISION = 1.05  # an interval that spans this factor needs no more seeds
-FEWEST_RECORDS = 30  # of a run with many seeds, and of a trial that is dear or one of many
+FEWEST_RECORDS = 30  # of a run with many seeds, and of a trial that is expensive or one of many
 
 # All budgets of the tuner, in estimated seconds.
 TRIAL_SECONDS = 0.05  # for the seeds of a trial in a joint search
