@@ -19,6 +19,7 @@ import verify_rates as vr
 from verify_rates._experiment.costs import Cost
 from verify_rates._guarantees.result import Guarantees
 from verify_rates._guarantees.sweep import caption, latex, rows, text
+from verify_rates._guarantees.sweep.layout import Layout
 from verify_rates._guarantees.sweep.record import Tuned
 from verify_rates._guarantees.sweep.recording import records_of
 from verify_rates._guarantees.sweep.standings import group_by_case
@@ -111,7 +112,7 @@ def test_every_sweep_can_be_written(form, seed, experiment, monkeypatch, tmp_pat
         assert not re.search(r"\b(nan|inf|None)\b|at 0x", output), output
     assert max(map(len, str(answers).splitlines())) <= 80 and answers._repr_html_().count("<table>") == 1
     assert all(one.latex().count("{") == one.latex().count("}") for one in captions)
-    assert len(set(answers.to_frame()["label"])) == len({record.setting.name_of_rival for record in records})
+    assert len(set(answers.to_frame()["label"])) == Layout(records).count(Layout(records).rivals)
     assert table.markdown.count("\n| ") >= max(map(len, group_by_case(records).values())) + 1
 
     in_file = csv.DictReader(answers.to_csv(tmp_path / "rows.csv").read_text().splitlines())

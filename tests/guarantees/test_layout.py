@@ -166,7 +166,7 @@ def test_notes_that_differ_in_their_numbers_are_said_once(made, monkeypatch):
     answers, records = made
     monkeypatch.setattr(text, "records_of", lambda _: list(map(with_note, records)))
     assert "Warning for topk:25% and topk:5%: the runs were cut at 1,000 to 1,003 steps." in str(answers)
-    assert "Warning for topk:25% and topk:5% with tau=3: the runs were cut at 1,003 steps." in answers.details()
+    assert "Warning for topk:25% and topk:5%, each with tau=3: the runs were cut at 1,003 steps." in answers.details()
 
 
 def test_curves_that_coincide_are_moved_apart_and_a_short_axis_has_plain_numbers():

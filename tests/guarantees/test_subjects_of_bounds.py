@@ -46,7 +46,7 @@ def test_a_tuned_value_that_changes_the_method_is_named_beside_its_time_and_its_
         "For FedAvg, the server learning rate (16) is tuned." in answers.caption(of="plot_errors", setup=False),
         "bound is for the server learning rate alpha = 1 (not the tuned 16)" in words(answers),
         f"is tuned; the bounds have the server learning rate {ALPHA} = 1." in answers.caption(of="latex", setup=False),
-        f"(proved for {ALPHA} = 1)" in answers.latex().markdown,
+        f"FedAvg ({ALPHA} = 1)" in answers.latex().markdown,
     ]
     assert are_named == [alpha != 1] * 4
 

@@ -86,6 +86,7 @@ OPTIONAL = (
     "by_rule",
     "tunes_more",
     "rule_settings",
+    "is_reference",
 )
 # The times that come first in a frame: of the bound; of runs at its step size, on our hard function and on the data; of
 # tuned runs; of the quadratic model; and the time that an explicit function forces.

@@ -40,7 +40,10 @@ def name_some(meant: Sequence[Record], records: Sequence[Record], naming: Naming
     for own in split(meant, quantities[:1]).values():
         rest = _join_values([naming(one, quantities[1:]) for one in own], either)
         by_rest.setdefault(rest, []).append(naming(own[0], quantities[:1]))
-    return ", and ".join(f"{_join_values(first, join_with_and)} with {rest}" for rest, first in by_rest.items())
+    return ", and ".join(
+        f"{_join_values(first, join_with_and)}{', each' if len(first) > 1 else ''} with {rest}"
+        for rest, first in by_rest.items()
+    )
 
 
 def _join_values(names: Sequence[str], join: Callable[[Iterable[str]], str]) -> str:
