@@ -147,7 +147,7 @@ def test_a_sweep_explains_each_run_once_and_names_the_others(tmp_path):
 def test_a_table_offers_it_only_if_the_times_are_far_apart(mu, is_offered):
     task = parabolas([0.0, 1.0, 0.1], curvatures=(mu, 0.5, 1.0))
     checks = vr.guarantee(vr.Experiment("gd", **QUICK | task), over={"seed": [0]}, tune=True, jobs=1)
-    assert (".explain() estimates why the proved costs are" in str(checks)) == is_offered
+    assert (".explain() estimates why the proved costs are" in " ".join(str(checks).split())) == is_offered
 
 
 def test_the_figure_has_a_bar_for_each_cause(explained):

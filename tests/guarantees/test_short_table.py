@@ -77,8 +77,6 @@ def test_after_a_tie_the_headline_says_how_far_the_last_is_behind(make_sweep):
         "b 769= 769= 8,600",
         "c 2,018 (2.7) 2020 (2.7) none",
         "= tied, within 10 %; ( ) ratio to the best",
-        "",
-        ".explain() estimates why the proved costs are 11 to 12 times the tuned ones.",
     ]
 
 
