@@ -104,13 +104,16 @@ class Grid:
             title = ", ".join(filter(None, [self.first.get_title(), self.panels[0].top, self.panels[0].side]))
             self.first.set_title(title.replace("\n", ", "))
             return
+        room = style_overrides.ROOM_OF_PANEL * self.figure.bbox.width / len(self._rows[0])
         labels = {axes: (axes.get_xlabel(), axes.get_ylabel()) for _, axes in self}
         for above, row, below in zip([[], *self._rows], self._rows, [*self._rows[1:], []], strict=False):
             has_one_label = len(row) == FEW and len({labels[axes][0] for _, axes in row}) == 1
             for index, (panel, axes) in enumerate(row):
                 if not (index < len(above) and above[index][0].top == panel.top):
                     axes.set_title(panel.top, size=TITLE_SIZE)
-                    style_overrides.break_lines(axes.title, 0.85 * self.figure.bbox.width / len(self._rows[0]))
+                    if axes.title.get_window_extent().width > room:  # a number stays with its unit
+                        axes.title.set_text(re.sub(r"(?m)^([a-z]+) (?=\d)", r"\1\n", panel.top))
+                        style_overrides.break_lines(axes.title, room)
                 axes.set_ylabel(_break_upright(axes.get_ylabel(), len(self._rows)))
                 if index and labels[left := row[index - 1][1]][1] == labels[axes][1]:
                     axes.set_ylabel("")
