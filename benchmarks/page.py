@@ -18,11 +18,15 @@ def processor() -> str:
 
 
 def origin(script: str) -> str:
-    """A sentence on how a timing was made.  Ask for it after the work, whose load it reads."""
+    """A sentence on how a timing was made.  Ask for it after the work, whose load it reads.
+
+    The top of the page names the usual machine, so a section names only another one.
+    """
     cores = os.cpu_count() or 1
     load = ", which were busy with other work" if os.getloadavg()[0] > cores else ""
-    when = datetime.date.today()
-    return f"`benchmarks/{Path(script).name}` measured this on {when}, on {cores} cores of {processor()}{load}."
+    machine = f"on {cores} cores of {processor()}{load}"
+    where = "" if machine in PAGE.read_text().partition("\n## ")[0] else f", {machine}"
+    return f"`benchmarks/{Path(script).name}` measured this on {datetime.date.today()}{where}."
 
 
 def write_section(text: str) -> None:

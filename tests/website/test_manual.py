@@ -124,6 +124,14 @@ def test_an_example_prints_what_its_guide_shows(page, command, program, shown, r
     assert shows(words_of(shown), words_of(printed)), printed
 
 
+@pytest.mark.exhaustive
+def test_the_demo_prints_what_the_readme_shows(capsys):
+    _, program, shown = EXAMPLE.findall((ROOT / "README.md").read_text(encoding="utf-8"))[0]
+    run(program)
+    printed = capsys.readouterr().out
+    assert shows(words_of(shown), words_of(printed)), printed
+
+
 def shown_and_printed(page, folder):
     command = shlex.split(COMMAND.search(PAGES[page])[1])
     shown = re.search(r"```text\n(.*?)```", PAGES[page], re.DOTALL)[1]
