@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from abc import ABC
 from collections.abc import Mapping
-from typing import Any, TypeGuard, TypeVar, cast
+from typing import TYPE_CHECKING, Any, TypeGuard, TypeVar, cast
 
-from verify_rates.solvers.oracle import SumOracle
+if TYPE_CHECKING:  # it loads NumPy, which the command's help must not wait for
+    from verify_rates.solvers.oracle import SumOracle
 
 Given = TypeVar("Given")
 

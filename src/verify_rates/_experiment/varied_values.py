@@ -162,8 +162,9 @@ def _text_of(name: str, value: object, place: int) -> str:
         listed = ", ".join(f"{key}={'schedule' if is_schedule(number) else number}" for key, number in own.items())
         return f"{name_of(method)}({listed})"
     if name.rpartition(".")[2] in SAMPLE_OPTIONS:  # a label stands in figures and tables
-        is_path = isinstance(value, str | os.PathLike)
-        return os.fspath(value) if is_path else f"set {place}" if name == "data" or are_samples(value) else str(value)
+        if isinstance(value, str | os.PathLike):
+            return os.fspath(value)
+        return f"set {place}" if name == "data" or are_samples(value) else str(value)
     if getattr(value, "__name__", "") == "<lambda>":
         return f"function {place}"
     is_array = hasattr(value, "shape") or name == "x0"

@@ -15,10 +15,12 @@ from collections.abc import Iterator, Mapping
 from numbers import Real
 from typing import TypeVar, cast
 
-import numpy as np
-
 from verify_rates._support.folders import without_folders
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import plain
+
+with later():
+    import numpy as np
 
 SAMPLE_OPTIONS = ("data", "held_out")  # of a problem
 CHECKSUM_DIGITS = 12
@@ -39,7 +41,8 @@ def without_samples(record: Record) -> Record:
     [{'name': 'ridge', 'data': '2 rows with the checksum fb898605820c', 'held_out': 0.2}]
     """
     if isinstance(record, list) or type(record) is tuple:
-        return cast(Record, type(record)(map(without_samples, record)))
+        items = [without_samples(item) for item in cast(list[object], record)]
+        return cast(Record, items if isinstance(record, list) else tuple(items))
     if not isinstance(record, dict):
         return record
     private = [option for option in SAMPLE_OPTIONS if "name" in record and are_samples(record.get(option))]
