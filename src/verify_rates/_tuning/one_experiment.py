@@ -66,7 +66,8 @@ def tune_experiment(question: TuningQuestion) -> TunedRuns:
         runs = TunedRuns(**store_of_setup("tunings", question.setup.as_it_ran()).get(key, tune))
     except (Unsupported, UsageError) as why:
         return TunedRuns(shortfall=str(why).rstrip("."))
-    return replace(runs, caveats=[Caveat(Kind(kind), *rest) for kind, *rest in runs.caveats])  # JSON has only lists
+    caveats = [Caveat(Kind(kind), fact, advice, warns) for kind, fact, advice, warns in runs.caveats]  # from JSON lists
+    return replace(runs, caveats=caveats)
 
 
 def _tune_last_value(question: TuningQuestion, budget: Budget) -> TunedRuns:
