@@ -6,7 +6,6 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._compare.answer.comparison import long_text
 from verify_rates.proofs_check._checker.check import check_rate
 from verify_rates.proofs_check._writers.rate_certificates import certificate_of, confirm_rate
 from verify_rates.proofs_check.checker import Refused, seal
@@ -114,9 +113,15 @@ def test_letters_and_a_failed_search_name_the_remedy(nonconvex):
 
 
 @pytest.mark.slow
-def test_a_comparison_takes_no_promise_with_another_start():
-    result = vr.compare(kicked, problem="hard(d=10, mu=0.5, sigma2=0.01)", latency="10ms,1s")
-    assert "copies of the model start at 0" in " ".join(long_text(result).split())
+def test_the_promise_of_a_comparison_pays_for_the_copies():
+    """The start is next to the minimiser, and the first step kicks the model far away from both."""
+    problem = bowls(np.array([[1.0, 0.5]]))
+    problem.start = FAR + 0.01
+    ((point,),) = (study.points for study in vr.compare(kicked, problem=problem, latency="10ms", target=0.1).studies)
+    e = vr.Experiment(kicked, problem, {"gamma": point.gamma}, measure="distance", engine="numpy")
+    steps = round(point.bound / point.pace)
+    distances = vr.simulate(e.replace(steps=steps, every=1)).values["distance"][0]
+    assert distances[1] > 1e5 * distances[0] and distances[-1] <= 0.1 * distances[0]
 
 
 class Stale(NamedTuple):
