@@ -190,3 +190,18 @@ def test_labels_and_colours_take_the_typed_name_too(x, key, monkeypatch):
     answers, _ = make_sweep({"method": METHODS, "latency": [1]}, monkeypatch)
     looks = looks_in(answers.plot(x=x, labels={key: "ours"}, colors={key: "red"}, caption=False))
     assert [colour for name, colour in looks.items() if name.startswith("ours")] == ["#ff0000"]
+
+
+@pytest.mark.slow
+def test_a_table_without_proofs_names_its_cost():
+    e = vr.Experiment("gd", "quadratic(mu=0.1)", network={"latency": "1ms"}, engine="numpy")
+    checks = vr.guarantee(e, over={"method": ["gd", "heavy_ball"], "latency": ["1ms", "10ms"]}, prove=False, jobs=1)
+    assert "seconds, tuned runs" in checks.latex()
+
+
+@pytest.mark.slow
+def test_a_quantity_that_gains_nothing_is_said_to_do_so_in_one_cost():
+    """The workers lower the bits of top-k, although both counts tie in rounds."""
+    e = vr.Experiment("ef21", "logistic(lam=0.1)", target="0.1%", engine="numpy")
+    checks = vr.guarantee(e, over={"compressor": ["topk:3", "identity"], "workers": [2, 8]}, prove=False, jobs=1)
+    assert "the choice of workers gains nothing clear in rounds" in " ".join(str(checks).split())

@@ -80,7 +80,8 @@ def _stacked(layout: Layout, *, with_intervals: bool) -> Section:
     across = layout.without(layout.labelled_together, layout.cases)
     down, places, leading = layout.without(across), layout.columns(across), parts[0]
     heads = [_head_of(layout, name, [own[0] for own in places.values() for _ in leading]) for name in across]
-    if len(leading) > 1 or not heads:
+    heads_name_the_cost = len(leading) > 1 or not heads
+    if heads_name_the_cost:
         heads.append(Head("", [block.title for _ in places for block in leading]))
 
     rows = []
@@ -88,7 +89,7 @@ def _stacked(layout: Layout, *, with_intervals: bool) -> Section:
         by_unit = {block.unit: block for block in part}
         pairs = [(part[0], part[0])] if len(leading) == 1 else [(by_unit.get(one.unit), one) for one in leading]
         written = [_write_block(block, like, records) if block else {} for block, like in pairs]
-        if len(parts) > 1 or part[0].kind == LAST:
+        if len(parts) > 1 or part[0].kind == LAST or not heads_name_the_cost:
             title = [part[0].title] if len(leading) == 1 else []
             rows.append(Row(", ".join(title if part[0].kind in (LAST, cells.SPENT) else [*title, part[0].source]), ()))
         for own in split(records, down).values():

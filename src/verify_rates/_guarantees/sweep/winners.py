@@ -99,7 +99,8 @@ def _on_gains(races: Races, results: Mapping[Place, Result], places: Sequence[Pl
     by_quantity = {name: list(describe_gains(races, places, name, unit)) for name in varied}
     gains = [clause for clauses in by_quantity.values() for clause in clauses]
     if len(varied) > 1 and gains:
-        idle = [f"the choice of {name} gains nothing clear" for name, own in by_quantity.items() if not own]
+        in_unit = "" if unit == "seconds" else f" in {unit}"  # it may still gain in the table's other unit
+        idle = [f"the choice of {name} gains nothing clear{in_unit}" for name, own in by_quantity.items() if not own]
         return [*(wins if has_all_winners and len(wins) == 1 else []), *gains, *idle]
     if all(len(race) == 2 for race in races.values()):
         return wins or gains
