@@ -20,7 +20,7 @@ QUADRATIC = "quadratic(d=4, mu=0.5, sigma2=0.1, zeta2_star=0.1, seed={})"
 
 
 @vr.compressor(delta=0.9, bits=lambda d: 20 * d)
-def top_half(v, gen):
+def unsigned_half(v, gen):
     """Its true delta is 0.5."""
     return v * (np.abs(v) >= np.median(np.abs(v)))
 
@@ -59,7 +59,7 @@ def test_compare_proves_the_time_of_guarantee(method):
     ("method", "options", "plant", "named"),
     [
         ("gd", {"problem": QUADRATIC.format(21)}, declare_small_L, "L = 0.5"),
-        ("ef_sgd", {"compressor": top_half}, lambda _: None, "delta"),
+        ("ef_sgd", {"compressor": unsigned_half}, lambda _: None, "delta"),
         ("gossip_sgd", {"topology": "ring"}, misread_the_graph, "eigenvalues"),
         ("gd", {}, misread_the_step, "another x"),
     ],
