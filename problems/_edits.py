@@ -14,7 +14,7 @@ import numpy as np
 from verify_rates._support.calls import until_next_call
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.solvers._problem_kinds import has_terms, without_accumulation
+from verify_rates.solvers._inputs.problem_kinds import has_terms, without_accumulation
 from verify_rates.solvers.oracle import Oracle
 
 with later():

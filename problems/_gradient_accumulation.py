@@ -20,7 +20,7 @@ from verify_rates.problems._rounding import up
 from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems._torch.problem import TorchProblem
 from verify_rates.problems.base import Family, Problem, number
-from verify_rates.solvers._problem_kinds import MeanOfGradients
+from verify_rates.solvers._inputs.problem_kinds import MeanOfGradients
 from verify_rates.solvers.oracle import Constants, Data, Oracle
 
 with later():

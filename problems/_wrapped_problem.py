@@ -10,9 +10,9 @@ from typing import ClassVar, TypeVar, cast
 import numpy as np
 
 from verify_rates.problems._declared_constants import read_constants
-from verify_rates.solvers._problem_kinds import SumOfTerms
+from verify_rates.solvers._inputs.problem_kinds import SumOfTerms
+from verify_rates.solvers._inputs.wrappers import Wrapper, is_our_kind, wrapped
 from verify_rates.solvers._user_errors import own_rows
-from verify_rates.solvers._wrappers import Wrapper, is_our_kind, wrapped
 from verify_rates.solvers.oracle import Constants, Oracle
 
 _OF_A_SUM = ("first", "terms", "per_worker", "each", "value_of")

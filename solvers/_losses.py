@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from verify_rates.errors import UsageError, real
-from verify_rates.solvers._problem_kinds import has_terms
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 
 if TYPE_CHECKING:
     import numpy as np

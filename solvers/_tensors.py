@@ -13,7 +13,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers._chunks import dct_basis, largest_divisor
-from verify_rates.solvers._problem_kinds import first_problem
+from verify_rates.solvers._inputs.problem_kinds import first_problem
 
 Shapes = tuple[tuple[int, ...], ...]
 

@@ -13,7 +13,7 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._assumed import curvature, declared, minimum, noise
 from verify_rates.problems._assumed.record import Assumed, describe_fault
 from verify_rates.problems._assumed.survey import SLACK, Survey, survey_of
-from verify_rates.solvers._problem_kinds import has_terms
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._worker_weights import weighted_mean
 from verify_rates.solvers.oracle import Oracle
 

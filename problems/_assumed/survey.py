@@ -18,7 +18,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._rounding import size_of_terms
 from verify_rates.problems.base import Family
-from verify_rates.solvers._problem_kinds import first_problem, has_terms
+from verify_rates.solvers._inputs.problem_kinds import first_problem, has_terms
 from verify_rates.solvers._user_errors import called, is_own
 from verify_rates.solvers._worker_weights import weighted_mean
 from verify_rates.solvers.compressors._precision import BFLOAT16

@@ -20,10 +20,10 @@ from verify_rates.problems._sums.terms import TERMS, Term, affine, root
 from verify_rates.problems._sums.zeros import ROUNDING, Zero, radius_of, residual_of, rounding_of_format, zero_of
 from verify_rates.problems._wrapped_problem import wrap_problem
 from verify_rates.problems.base import _LATER_NAMES, Family, number
-from verify_rates.solvers._problem_kinds import SumOfTerms
+from verify_rates.solvers._inputs.problem_kinds import SumOfTerms
+from verify_rates.solvers._inputs.users_data import has_users_data
 from verify_rates.solvers._sums import Written, objective_of, terms_of
 from verify_rates.solvers._user_errors import is_own
-from verify_rates.solvers._users_data import has_users_data
 from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.compressors._precision import FLOAT32
 from verify_rates.solvers.oracle import Constants

@@ -21,12 +21,12 @@ import numpy as np
 from verify_rates._support.calls import public_call, until_next_call
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import UsageError
+from verify_rates.solvers._inputs.problem_kinds import has_terms, terms_in, without_accumulation
+from verify_rates.solvers._inputs.wrappers import Wrapper, wrapped
 from verify_rates.solvers._operators.declaration import Operator, built, own_fields
-from verify_rates.solvers._problem_kinds import has_terms, terms_in, without_accumulation
 from verify_rates.solvers._tracing.graph import Graph
 from verify_rates.solvers._tracing.side_effects import PACKAGE
 from verify_rates.solvers._user_errors import is_own
-from verify_rates.solvers._wrappers import Wrapper, wrapped
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.oracle import Compressor, Oracle
 

@@ -22,7 +22,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._caching.behaviour import numbers_of_built_in
 from verify_rates.solvers._caching.code_digests import package_digest, stamp_of_step, versions
 from verify_rates.solvers._caching.result_cache import Kept
-from verify_rates.solvers._problem_kinds import has_terms, without_accumulation
+from verify_rates.solvers._inputs.problem_kinds import has_terms, without_accumulation
 from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.method import Method, at

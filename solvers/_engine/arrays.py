@@ -31,11 +31,11 @@ from verify_rates.solvers._engine.queues import Windows
 from verify_rates.solvers._engine.staleness import Reads
 from verify_rates.solvers._engine.sum_operations import OnSums
 from verify_rates.solvers._factors import OnFactors
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._layouts import OnArrays
 from verify_rates.solvers._losses import Classifier, HasHeldOut, has_held_out
 from verify_rates.solvers._operators.builtin_operators import ThroughOperate, on_arrays
 from verify_rates.solvers._operators.declaration import BuiltIn
-from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._worker_weights import has_weights, require_equal_workers, weights_of
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import Method

@@ -23,9 +23,9 @@ from verify_rates.solvers._caching.behaviour import Behaviour, behaviours_of
 from verify_rates.solvers._caching.copies import Recipe, packed
 from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.arrival import accurate_from
+from verify_rates.solvers._inputs.users_data import warn_of_weights
 from verify_rates.solvers._losses import as_error, read_accuracy, rises
 from verify_rates.solvers._method_snapshot import Kept
-from verify_rates.solvers._users_data import warn_of_weights
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Compressor, Oracle, Topology

@@ -47,6 +47,7 @@ from verify_rates.solvers._engine.curves import Stop
 from verify_rates.solvers._engine.plan import Measure, Plan, Progress, Seed, Trial
 from verify_rates.solvers._engine.staleness import Reads
 from verify_rates.solvers._engine.threads import Task, _in_pool, before_the_end, in_groups, in_threads
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._kernels.draws import generator, generator_rows
 from verify_rates.solvers._kernels.kernel_cache import kept
 from verify_rates.solvers._kernels.world import (
@@ -68,7 +69,6 @@ from verify_rates.solvers._kernels.world import (
     world_at,
 )
 from verify_rates.solvers._losses import HasHeldOut, held_out_loss, loss
-from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._tracing.graph import Graph
 from verify_rates.solvers._tracing.measure import graphs_of
 from verify_rates.solvers._tracing.tracer import Untraceable

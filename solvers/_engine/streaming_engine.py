@@ -24,8 +24,8 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.arrays import TOO_MANY_FLIPS, ArrayState, ArrayWorld, for_each_worker, world_of
 from verify_rates.solvers._engine.plan import Generators, Measure, Plan, Seed
 from verify_rates.solvers._engine.tape import WORKER, Tape, Value
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._layouts import power_step
-from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.method import Method

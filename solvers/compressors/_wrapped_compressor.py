@@ -10,8 +10,8 @@ from typing import ClassVar, TypeVar, cast
 import numpy as np
 
 from verify_rates.errors import UsageError
+from verify_rates.solvers._inputs.wrappers import Wrapper, is_our_kind, wrapped
 from verify_rates.solvers._user_errors import own_rows
-from verify_rates.solvers._wrappers import Wrapper, is_our_kind, wrapped
 from verify_rates.solvers.oracle import Compressor
 
 Given = TypeVar("Given")

@@ -14,6 +14,7 @@ import numpy as np
 import pytest
 from matplotlib.colors import to_hex
 from matplotlib.figure import Figure
+from sklearn.datasets import load_breast_cancer
 
 import verify_rates as vr
 from verify_rates._experiment.costs import Cost
@@ -202,6 +203,7 @@ def test_a_table_without_proofs_names_its_cost():
 @pytest.mark.slow
 def test_a_quantity_that_gains_nothing_is_said_to_do_so_in_one_cost():
     """The workers lower the bits of top-k, although both counts tie in rounds."""
-    e = vr.Experiment("ef21", "logistic(lam=0.1)", target="0.1%", engine="numpy")
+    X, y = load_breast_cancer(return_X_y=True)
+    e = vr.Experiment("ef21", "logistic(lam=0.1)", data=((X - X.mean(0)) / X.std(0), y), target="0.1%", engine="numpy")
     checks = vr.guarantee(e, over={"compressor": ["topk:3", "identity"], "workers": [2, 8]}, prove=False, jobs=1)
     assert "the choice of workers gains nothing clear in rounds" in " ".join(str(checks).split())

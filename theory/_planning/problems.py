@@ -10,7 +10,7 @@ from verify_rates.errors import UsageError
 from verify_rates.problems._assumed.faults import find_fault_of_letters
 from verify_rates.problems._sums.problem import Sum
 from verify_rates.problems.checks import _dependence, check_constants
-from verify_rates.solvers._problem_kinds import first_problem
+from verify_rates.solvers._inputs.problem_kinds import first_problem
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.oracle import Oracle

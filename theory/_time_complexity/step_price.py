@@ -25,9 +25,9 @@ from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method, _BuiltIn, at, get_method
 from verify_rates.solvers.oracle import Compressor
+from verify_rates.theory._measurements.compute_times import read_compute
 from verify_rates.theory._notation import units
 from verify_rates.theory._timeline.coins import expected_time
-from verify_rates.theory._timeline.compute_times import read_compute
 from verify_rates.theory._timeline.encoding import without_time
 from verify_rates.theory._timeline.exchange import table, too_long, workers_of_a_region
 from verify_rates.theory._timeline.line import timeline

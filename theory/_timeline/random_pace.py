@@ -19,8 +19,8 @@ from typing import NamedTuple
 import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
+from verify_rates.theory._measurements.compute_times import read_compute
 from verify_rates.theory._notation import units
-from verify_rates.theory._timeline.compute_times import read_compute
 from verify_rates.theory._timeline.question import Costs, Question
 from verify_rates.theory._timeline.stragglers import Durations, _Drawn, draw_samples, durations, varies
 from verify_rates.theory._timeline.symbolic_round import LetteredRound

@@ -43,11 +43,11 @@ with later():
     from verify_rates.solvers.compressors._two_way import two_way
     from verify_rates.solvers.compressors._wrapped_compressor import wrap_compressor
     from verify_rates.theory import _sums as sums
+    from verify_rates.theory._measurements.compute_times import as_plain_list, read_compute, slowest_of
     from verify_rates.theory._notation import schedules
     from verify_rates.theory._notation.numbers import number as evaluated
     from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory._sums import as_arguments, classes_of, letters_in_sum, with_numbers
-    from verify_rates.theory._timeline.compute_times import as_plain_list, read_compute, slowest_of
 
 CLASSES = ("delta", "Delta2", "omega")  # constants of a compressor, each of which names its class
 NUMBERS = ("L", "mu", "sigma2", "zeta2_star", "initial_value")  # of a class of problems

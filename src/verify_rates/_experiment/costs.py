@@ -19,7 +19,7 @@ from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._gradient_accumulation import total_samples
 from verify_rates.solvers._engine.history import History
-from verify_rates.solvers._problem_kinds import first_problem
+from verify_rates.solvers._inputs.problem_kinds import first_problem
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.compressors._two_way import TwoWay

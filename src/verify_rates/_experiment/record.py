@@ -42,8 +42,8 @@ from verify_rates.problems._wrapped_problem import wrap_problem
 from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.preparation import Delays, Measures
 from verify_rates.solvers._hyper.learning_rate import with_gamma
+from verify_rates.solvers._inputs.wrappers import unwrapped
 from verify_rates.solvers._losses import rises
-from verify_rates.solvers._wrappers import unwrapped
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.solvers.oracle import Oracle
 

@@ -22,7 +22,7 @@ from verify_rates.checks._base.accuracy import (
 )
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS
-from verify_rates.solvers._problem_kinds import first_problem
+from verify_rates.solvers._inputs.problem_kinds import first_problem
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._lyapunov.proof.rate_program import Take

@@ -26,7 +26,7 @@ from verify_rates._support.plain_data import Plain
 from verify_rates._support.progress import shown
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._engine.history import History, Setup
-from verify_rates.solvers._problem_kinds import has_terms
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._worker_weights import require_equal_workers
 from verify_rates.solvers.topologies.fixed_graphs import Topology

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from matplotlib.figure import Figure
     from pandas import DataFrame
 
-    from verify_rates._guarantees.explained_times import Explanation, Explanations
+    from verify_rates._experiment.explained_times import Explanation, Explanations
     from verify_rates.theory._typeset.captions import Caption
     from verify_rates.theory._typeset.text import Latex
 

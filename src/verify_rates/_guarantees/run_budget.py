@@ -23,7 +23,7 @@ from verify_rates.solvers._engine.costs import ON_ARRAYS, Work
 from verify_rates.solvers._engine.engine_choice import expected_seconds
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._engine.preparation import MAX_RECORDS, RECORDS_OF_A_MODEL, Delays, make_plan
-from verify_rates.solvers._problem_kinds import first_problem, terms_in
+from verify_rates.solvers._inputs.problem_kinds import first_problem, terms_in
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers._user_errors import is_own

@@ -14,12 +14,12 @@ from verify_rates._compare.answer.text import is_verdict_first
 from verify_rates._plots import canvas
 from verify_rates._plots import figures as house
 from verify_rates._plots.compare_bars import MOST_NETWORKS, bars_figure
-from verify_rates._plots.compare_choices import choices_figure
 from verify_rates._plots.compare_errors import errors_figure
 from verify_rates._plots.compare_gap import gap_figure
 from verify_rates._plots.compare_seconds import seconds_figure
 from verify_rates._plots.history import check_format
 from verify_rates._plots.maps.compare_map import map_figure
+from verify_rates._plots.traces.choices import choices_figure
 from verify_rates.errors import Unsupported, UsageError
 
 if TYPE_CHECKING:

@@ -36,12 +36,12 @@ from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.compressors.common import Identity
 from verify_rates.solvers.method import at
 from verify_rates.solvers.oracle import Compressor, Oracle
+from verify_rates.theory._measurements.compute_times import MeasuredTimes, read_compute
 from verify_rates.theory._notation import units
 from verify_rates.theory._time_complexity.step_price import ARGUMENTS, INSTANT, Network
 from verify_rates.theory._timeline import question
 from verify_rates.theory._timeline.asynchronous.arrivals import AsynchronousWorkers, timing
 from verify_rates.theory._timeline.asynchronous.work import asynchronous, roughly_asynchronous, work_of
-from verify_rates.theory._timeline.compute_times import MeasuredTimes, read_compute
 from verify_rates.theory._timeline.line import is_simulated, timeline
 from verify_rates.theory._timeline.random_pace import RandomTimes, of_each_worker
 from verify_rates.theory._timeline.stragglers import varies

@@ -10,8 +10,8 @@ import math
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple, cast
 
+from verify_rates._experiment.explained_times import Cause, roughly
 from verify_rates._experiment.times import name_error
-from verify_rates._guarantees.explained_times import Cause, roughly
 from verify_rates._guarantees.explanation.met_constants import MetConstants
 from verify_rates._guarantees.explanation.question import Question, Search
 from verify_rates._support.progress import doing

@@ -14,7 +14,7 @@ import numpy as np
 
 from verify_rates.solvers._engine.arrays import ArrayWorld, world_of
 from verify_rates.solvers._engine.plan import Plan
-from verify_rates.solvers._problem_kinds import has_terms
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.solvers.words import of_each_worker
 

@@ -13,9 +13,8 @@ from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
 from verify_rates._guarantees.grid import Place
-from verify_rates._guarantees.sweep.places import name_places
 from verify_rates._guarantees.sweep.record import Record, split
-from verify_rates._guarantees.sweep.remarks import name_as_typed
+from verify_rates._guarantees.sweep.remarks import name_as_typed, name_places
 from verify_rates._guarantees.sweep.standings import Rival, list_leaders
 from verify_rates._pricing.number_formats import format_range, format_ratio
 

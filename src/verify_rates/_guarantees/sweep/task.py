@@ -13,7 +13,7 @@ from verify_rates.problems._data.shards import USUAL_PIECES
 from verify_rates.problems.base import Family
 from verify_rates.problems.families.quadratic import Quadratic
 from verify_rates.solvers._data_paths import without_options
-from verify_rates.solvers._problem_kinds import first_problem
+from verify_rates.solvers._inputs.problem_kinds import first_problem
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._typeset.captions import equation
 

@@ -12,8 +12,8 @@ from verify_rates._experiment.times import name_error
 from verify_rates._guarantees.grid import Place, short_name
 from verify_rates._guarantees.sweep.gains import Races, describe_gains
 from verify_rates._guarantees.sweep.names import format_last_value
-from verify_rates._guarantees.sweep.places import in_order, is_box, name_places
 from verify_rates._guarantees.sweep.record import Record, has_only_given_rates, split
+from verify_rates._guarantees.sweep.remarks import in_order, is_box, name_places
 from verify_rates._guarantees.sweep.standings import (
     LAST,
     Rank,

@@ -168,7 +168,7 @@ def _draw_intervals_apart(axes: Axes, curves: Sequence[tuple[Line2D, Sequence[ce
     groups: list[list[int]] = []
 
     def coincide(first: np.ndarray, second: np.ndarray) -> bool:
-        return len(first) == len(second) and np.mean(abs(first - second) < SAME_PLACE) > 1 / 2
+        return len(first) == len(second) and np.mean(np.isclose(first, second, rtol=0, atol=SAME_PLACE)) > 1 / 2
 
     for index, own in enumerate(heights):
         if group := next((group for group in groups if coincide(own, heights[group[0]])), None):

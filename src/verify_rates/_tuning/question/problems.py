@@ -24,8 +24,8 @@ from verify_rates.problems._default_tasks import TARGETS, default_tasks
 from verify_rates.problems._idle_options import warn_of_idle_options
 from verify_rates.problems._wrapped_problem import wrap_problem
 from verify_rates.problems.families.language import Language
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._losses import as_error, has_held_out, prefers_held_out, require_error, rises
-from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._specs import option, split_spec
 from verify_rates.solvers._sums import is_sum
 from verify_rates.solvers._tensors import shapes_of

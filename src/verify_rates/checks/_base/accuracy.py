@@ -12,8 +12,8 @@ import sympy as sp
 from verify_rates.checks._base.ignored_symbols import ROUNDED
 from verify_rates.errors import UsageError
 from verify_rates.problems._minimisers import minimiser_error
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation.numbers import number
 from verify_rates.theory.claims import Point

@@ -5,10 +5,10 @@ from __future__ import annotations
 from verify_rates._support.calls import until_next_call
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
-from verify_rates.solvers._problem_kinds import first_problem, terms_in
+from verify_rates.solvers._inputs.problem_kinds import first_problem, terms_in
+from verify_rates.solvers._inputs.wrappers import unwrapped
 from verify_rates.solvers._tracing.side_effects import fingerprint
 from verify_rates.solvers._user_errors import is_own
-from verify_rates.solvers._wrappers import unwrapped
 
 with later():
     from verify_rates.problems._edits import require_unedited

@@ -11,7 +11,7 @@ from verify_rates.checks._base.records import Numbers
 from verify_rates.checks._base.verdicts import RTOL_RUN
 from verify_rates.problems._sums.problem import as_term
 from verify_rates.problems._sums.terms import Term
-from verify_rates.solvers._problem_kinds import has_terms, terms_in
+from verify_rates.solvers._inputs.problem_kinds import has_terms, terms_in
 from verify_rates.solvers.oracle import Oracle
 from verify_rates.theory._notation.numbers import number
 from verify_rates.theory._notation.table import SYMBOLS

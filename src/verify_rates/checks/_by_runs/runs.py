@@ -47,8 +47,8 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems import get_problem, problems
 from verify_rates.problems._minimisers import distance_bound, widen_distance
 from verify_rates.problems._sums.terms import TERMS, Term
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._operators.measures import size_of
-from verify_rates.solvers._problem_kinds import has_terms
 from verify_rates.solvers._sums import names_in_problem
 from verify_rates.solvers._tensors import TENSOR_WORDS, shapes_of
 from verify_rates.solvers._user_errors import is_own

@@ -13,7 +13,7 @@ from functools import partial
 
 from verify_rates.proofs_check._checker.steps.assumption_clauses import Assumed
 from verify_rates.solvers._engine.history import Setup
-from verify_rates.solvers._problem_kinds import has_terms
+from verify_rates.solvers._inputs.problem_kinds import has_terms
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.topologies.fixed_graphs import Topology

@@ -21,7 +21,7 @@ from verify_rates.checks._base.verdicts import WORST_CASE, Check, Verdict, outco
 from verify_rates.checks._by_runs.formula import check_formula
 from verify_rates.checks._theorem_functions.theorem import Theorem, collect_theorems
 from verify_rates.errors import UsageError
-from verify_rates.solvers._users_data import has_users_data
+from verify_rates.solvers._inputs.users_data import has_users_data
 from verify_rates.theory.claims import RELATIONS, Claim, Point, claims, collect
 
 with later():

@@ -20,13 +20,13 @@ from verify_rates.solvers._specs import option
 from verify_rates.solvers._value_lists import split_list
 
 with later():
+    from verify_rates.theory._measurements.compute_times import read_compute
     from verify_rates.theory._measurements.link_fit import fit
     from verify_rates.theory._measurements.links import read_links
     from verify_rates.theory._measurements.logs import MeasuredLink
     from verify_rates.theory._measurements.models import read_model
     from verify_rates.theory._measurements.profiles import Profile, read_profile
     from verify_rates.theory._notation import units
-    from verify_rates.theory._timeline.compute_times import read_compute
 
 FEW = 10_000  # fewer bytes or bit/s than this, without a unit, are probably meant in another unit
 

@@ -1,0 +1,1 @@
+"""Figures of runs along a bandwidth trace."""
