@@ -10,11 +10,11 @@ import pytest
 import verify_rates as vr
 from verify_rates._experiment.runs import first_step, setup_of
 from verify_rates._tuning.one_experiment import _make_entrant, tune_experiment
-from verify_rates._tuning.runs import race
+from verify_rates._tuning.runs import paused_run, race
 from verify_rates._tuning.runs.runner import Runner
 from verify_rates._tuning.tuned_runs import TuningQuestion
 from verify_rates.problems.families import glm
-from verify_rates.solvers._engine import all_seeds, paused_run
+from verify_rates.solvers._engine import all_seeds
 from verify_rates.solvers._engine.sampled import runs
 
 pytestmark = pytest.mark.slow
