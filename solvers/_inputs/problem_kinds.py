@@ -27,7 +27,7 @@ def has_terms(problem: object) -> TypeGuard[SumOracle]:
 
 
 def terms_in(problem: object) -> Mapping[str, Any]:
-    """Return the terms of a sum under their names.  Any other problem has none."""
+    """Return the terms of a sum under their names; none for another problem.  Their class lies in a higher layer."""
     return problem.terms if has_terms(problem) else {}
 
 

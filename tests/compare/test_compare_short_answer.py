@@ -69,11 +69,13 @@ def stored():
         ),
         (
             {"A": [5, 50, 5], "B": [10, 5, 5], "C": [8, 5, 5]},
-            "A is fastest in 1 of 3 cases, by 1.6 times. The other 2 are ties. In 1 of these, A is 10 times slower.",
+            "A is fastest in 1 of 3 cases, by 1.6 times. The other 2 are ties. "
+            "In 1 of these, B and C tie, and A is 10 times slower.",
         ),
         (
             {"A": [10, 20, 5], "B": [10, 5, 5], "C": [5, 5, 5]},
-            "C is fastest in 1 of 3 cases, by 2.0 times. The other 2 are ties. In 1 of these, A is 4.0 times slower.",
+            "C is fastest in 1 of 3 cases, by 2.0 times. The other 2 are ties. "
+            "In 1 of these, B and C tie, and A is 4.0 times slower.",
         ),
         ({"A": [1, 9, 9], "B": [4, 3, 3]}, "B is fastest in 2 of 3 cases, by 3.0 times. A is fastest in 1, by 4.0"),
         ({"A": [10], "B": [10.5], "C": [20]}, "A and B tie for first place."),
@@ -184,6 +186,13 @@ def test_the_end_of_a_range_matters_only_for_a_method_that_has_not_won(seconds, 
     local = study("Local", [seconds])
     local = replace(local, points=[replace(local.points[0], at_ends="H = 1024")])
     assert ("H = 1024 of Local" in said(comparison(study("A", [10]), local))) == warns
+
+
+def test_a_batch_at_the_end_of_its_range_is_named_in_words():
+    local = study("Local", [20])
+    local = replace(local, points=[replace(local.points[0], at_ends="H = 4, beta = 0.9 and B = 16")])
+    named = "H = 4 of Local, beta = 0.9 of Local and Local's accumulation of 16 batches"
+    assert f"Tuning ended at the edge of its range, at {named}." in said(comparison(study("A", [10]), local))
 
 
 # --- the split of the data ---

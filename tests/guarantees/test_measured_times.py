@@ -59,6 +59,11 @@ def test_an_interval_covers_the_true_crossing_with_few_seeds_or_many(seeds):
     assert coverage(seeds, trials=120) >= 0.9
 
 
+def test_runs_that_start_at_their_target_take_no_steps_in_any_bootstrap_sample():
+    errors = np.array([[1, 0.5, 0.4, 0.3], [1, 0.6, 0.3, 0.2]])
+    assert set(curves.Curve(np.arange(4), errors, errors, eps=2, period=1, is_noisy=True).bootstrap_steps()) == {0}
+
+
 def test_the_ends_of_an_interval_are_whole_rounds():
     run = Run({}, 0.1, 100, 4, seeds=256, seed=0)
     convergence = Convergence(44, 0.1, False, list(np.linspace(39, 43, 50)), run, crossing=41.0, period=4)

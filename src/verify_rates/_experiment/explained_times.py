@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from abc import ABC, abstractmethod
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Unpack
@@ -30,11 +31,12 @@ def roughly(value: float) -> str:
     return f"{round_to_digits(value, 2):,g}".replace("e+0", "e").replace("e+", "e").replace("e-0", "e-")
 
 
-class _Shown(Plain):
+class _Shown(Plain, ABC):
     """What one explanation and several have in common."""
 
+    @abstractmethod
     def _paragraphs(self) -> list[list[str]]:
-        raise NotImplementedError
+        """Return the lines of the text, up to its caveat."""
 
     def __repr__(self) -> str:
         return f"{paragraphs(*self._paragraphs())}\n{wrapped(CAVEAT)}"

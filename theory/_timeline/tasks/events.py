@@ -393,7 +393,7 @@ class EventWorld(ThroughOperate):
             ready = tuple(self.task("compress", ("compute", i), r) for i, r in enumerate(ready))
         return self._shortened(v, ready, Atom(0, dense=False))
 
-    def _shortened(self, v: Value, ready: tuple[Any, ...], like: Atom) -> Value:
+    def _shortened(self, v: Value, ready: tuple[object, ...], like: Atom) -> Value:
         """A worker that is not drawn has nothing to shorten, and so still sends nothing."""
         owed = _as_one_message(v)
         return self._holding(ready, like._replace(chance=owed.chance, sample=owed.sample))
@@ -609,11 +609,11 @@ class EventWorld(ThroughOperate):
         return Atom(self.atoms, dense, mask)
 
     def _fresh(
-        self, ready: tuple[Any, ...], dense: bool = True, mask: int = 0, of: int = 1, coarse: bool = False
+        self, ready: tuple[object, ...], dense: bool = True, mask: int = 0, of: int = 1, coarse: bool = False
     ) -> Value:
         return self._holding(ready, Atom(0, dense, mask, of, coarse=coarse))
 
-    def _holding(self, ready: tuple[Any, ...], like: Atom, *, is_constant: bool = False) -> Value:
+    def _holding(self, ready: tuple[object, ...], like: Atom, *, is_constant: bool = False) -> Value:
         """A value that consists of one new atom."""
         atom = {self._another(like): 1.0}
         unsent, ungossiped = {} if _POOLING.isdisjoint(self.uses) else atom, atom if "gossip" in self.uses else {}
@@ -677,7 +677,7 @@ class EventWorld(ThroughOperate):
         self.shapes = method.shapes
         tau = int(getattr(hyper, "tau", 0))
 
-        def value(kind: Kind, is_zero: bool) -> Any:
+        def value(kind: Kind, is_zero: bool) -> Value | tuple[object, ...]:
             if kind.is_queue:
                 return (value(kind.item, is_zero),) * tau
             if kind is Kind.PER_WORKER and GRADIENTS.isdisjoint(self.uses):

@@ -164,22 +164,28 @@ def _describe_finishes(studies: Sequence[Study], cases: Sequence[Sequence[Point]
         rest = [points for points in cases if Finish.of(points) not in named]
         # "The others are ties" could hide that this winner or the baseline has no part in the tie.
         for method in dict.fromkeys([winner, 0]):
-            yield from _describe_losses(titles[method], method, rest)
+            yield from _describe_losses(titles, method, rest)
 
 
-def _describe_losses(title: str, method: int, rest: Sequence[Sequence[Point]]) -> Iterator[str]:
-    """Say how far a method is behind in the cases that have no single winner."""
-    slowdowns = []
+def _describe_losses(titles: Sequence[str], method: int, rest: Sequence[Sequence[Point]]) -> Iterator[str]:
+    """Say how far a method is behind in the cases that have no single winner, and whose tie it has missed."""
+    slowdowns, missed = [], set()
     for points in rest:
-        leaders = fastest(points)
-        if leaders and method not in leaders:
-            slowdowns.append(points[method].tuned / min(points[leader].tuned for leader in leaders))
-    slowdowns = [slowdown for slowdown in slowdowns if not math.isnan(slowdown)]
+        finish = Finish.of(points)
+        if finish.first and method not in finish.first and not math.isnan(points[method].tuned):
+            slowdowns.append(points[method].tuned / min(points[leader].tuned for leader in finish.first))
+            missed.add(finish)
     if not slowdowns:
         return
-    where = "There" if len(slowdowns) == len(rest) else f"In {len(slowdowns)} of these"
     margin = f"{format_range(slowdowns, format_ratio)} times " if all(map(math.isfinite, slowdowns)) else ""
-    yield f"{where}, {title} is {margin}slower."
+    loss = f"{titles[method]} is {margin}slower"
+    if len(slowdowns) == len(rest):
+        yield f"There, {loss}."
+        return
+    finish, *others = missed
+    if not (others or finish.is_undecided):
+        loss = f"{join_with_and([titles[leader] for leader in finish.first])} tie, and {loss}"
+    yield f"In {len(slowdowns)} of these, {loss}."
 
 
 def _lead(points: Sequence[Point], winner: int) -> float:

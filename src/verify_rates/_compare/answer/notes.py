@@ -21,6 +21,7 @@ from verify_rates._compare.answer.text import (
     source_of_steps,
     wrap_item,
 )
+from verify_rates._compare.answer.tuned_values import name_values_at_edges
 from verify_rates._experiment.caveats import FAIR_BASELINE
 from verify_rates._pricing.number_formats import format_number, format_percent
 from verify_rates._support.lists import join_with_and
@@ -102,7 +103,7 @@ def _warn_of_unfair_tuning(groups: Sequence[Sequence[Study]]) -> Iterator[str]:
         warning = f"Warning: only {only}, which alone may explain a lead; a fair baseline is {FAIR_BASELINE}"
         yield f"Only {only}" if has_fair_baseline(groups[0]) else warning
     studies = [study for group in groups for study in group]
-    ends = [f"{point.at_ends} of {study.title}" for study in studies for point in study.points if point.at_ends]
+    ends = [value for study in studies for point in study.points for value in name_values_at_edges(study, point)]
     if ends:
         named = join_with_and(list(dict.fromkeys(ends)))
         yield f"Warning: a wider range may be faster where the best value lies at its end, as for {named}"

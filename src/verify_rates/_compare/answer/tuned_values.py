@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+import re
+from collections.abc import Collection, Iterator, Sequence
 
 from verify_rates._compare.answer.old_phrases import reduction_of
 from verify_rates._compare.answer.result import Point, Study
@@ -26,6 +27,13 @@ def describe_settings(study: Study, points: Sequence[Point], known: Collection[s
     if max(batches) > 1:
         parts.append(f"accumulation {format_range(batches, format_setting)}")
     return ", ".join(parts)
+
+
+def name_values_at_edges(study: Study, point: Point) -> Iterator[str]:
+    """Name the tuned values at an end of their range.  A point stores them in words, as "H = 4 and B = 16"."""
+    for value in filter(None, re.split(", | and ", point.at_ends)):
+        batches = value.removeprefix("B = ")
+        yield f"{value} of {study.title}" if batches == value else f"{study.title}'s accumulation of {batches} batches"
 
 
 def reduced_method(point: Point) -> str:

@@ -44,7 +44,11 @@ class Comparison(NamedTuple):
         if not (self.charged < (1 - RTOL) * self.low or self.charged > (1 + RTOL) * self.high):
             return ""
         ends = " to ".join(dict.fromkeys(f"{end:.4g}" for end in (self.low, self.high)))
-        return f"a step is priced at {self.charged:.4g} {self.unit}, but in a short run it takes {ends} {self.unit}"
+        charged, counted = (self._with_unit(amount) for amount in (f"{self.charged:.4g}", ends))
+        return f"a step is priced at {charged}, but in a short run it takes {counted}"
+
+    def _with_unit(self, amount: str) -> str:
+        return f"{amount} {self.unit.removesuffix('s') if amount == '1' else self.unit}"
 
     @property
     def is_sharp(self) -> bool:

@@ -58,7 +58,8 @@ class Curve(NamedTuple):
         if count == 1:
             return [crossing] * BOOTSTRAP_SAMPLES
         # A sample repeats seeds, and so understates their scatter.  It gets the correction for luck that all have got.
-        correction = crossing / arrival(self.steps, self.errors.mean(axis=0), self.eps) if crossing < math.inf else 1
+        has_time = 0 < crossing < math.inf
+        correction = crossing / arrival(self.steps, self.errors.mean(axis=0), self.eps) if has_time else 1
         means = (self.errors[seeds].mean(axis=0) for seeds in resample_seeds(count))
         return [correction * arrival_if_continued(self.steps, mean, self.eps) for mean in means]
 
