@@ -7,12 +7,15 @@ same format, float32 or float64.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Sequence
 from functools import reduce
 
 import numpy as np
 from llvmlite import ir
 from numba import types
 from numba.core import cgutils
+from numba.core.base import BaseContext
+from numba.core.typing import Signature
 from numba.extending import intrinsic
 
 from verify_rates.solvers._kernels.simd_vectors import PLACE, WORD, at, call, taken
@@ -21,25 +24,38 @@ TALL, WIDE = 4, 3
 REGISTER = 32  # bytes
 TURNED = 4  # features whose layout changes together
 
+Index = tuple[ir.Value, int]  # a variable and a constant, which are added
+Factors = tuple[list[ir.Value], list[ir.Value]]
+Intrinsic = Callable[..., None]
 
-def _arrays(c, builder, sig, args):
+
+def _arrays(
+    c: BaseContext, builder: ir.IRBuilder, sig: Signature, args: Sequence[ir.Value]
+) -> list[cgutils.Structure | ir.Value]:
     """Return the arguments, with Numba's structure in the place of each array."""
     pairs = zip(sig.args, args, strict=True)
     return [c.make_array(kind)(c, builder, arg) if isinstance(kind, types.Array) else arg for kind, arg in pairs]
 
 
-def _vector(builder, matrix, row, column, lanes):
-    """Return the address of so many entries.  The row and the column are pairs (variable, constant) to be added."""
-    row, column = (builder.add(variable, WORD(constant)) for variable, constant in (row, column))
-    place = builder.add(builder.mul(row, builder.extract_value(matrix.shape, 1)), column)
+def _vector(builder: ir.IRBuilder, matrix: cgutils.Structure, row: Index, column: Index, lanes: int) -> ir.Value:
+    """Return the address of so many entries."""
+    down, across = (builder.add(variable, WORD(constant)) for variable, constant in (row, column))
+    place = builder.add(builder.mul(down, builder.extract_value(matrix.shape, 1)), across)
     return at(builder, matrix.data, place, ir.VectorType(matrix.data.type.pointee, lanes))
 
 
-def _load(builder, *where):
-    return builder.load(_vector(builder, *where), align=4)
+def _load(builder: ir.IRBuilder, matrix: cgutils.Structure, row: Index, column: Index, lanes: int) -> ir.Value:
+    return builder.load(_vector(builder, matrix, row, column, lanes), align=4)
 
 
-def _sums(builder, count, factors, wide, lanes, element):
+def _sums(
+    builder: ir.IRBuilder,
+    count: ir.Value,
+    factors: Callable[[ir.Value], Factors],
+    wide: int,
+    lanes: int,
+    element: ir.Type,
+) -> dict[tuple[int, ...], ir.Value]:
     """Return the sums of ``a[i] * b[j]`` by (i, j), where ``a, b = factors(k)`` for k below the count."""
     zero = ir.VectorType(element, lanes)([0.0] * lanes)
     sums = {place: cgutils.alloca_once_value(builder, zero) for place in np.ndindex(TALL, wide)}
@@ -51,17 +67,17 @@ def _sums(builder, count, factors, wide, lanes, element):
     return {place: builder.load(total) for place, total in sums.items()}
 
 
-def products(wide, lanes):
+def products(wide: int, lanes: int) -> tuple[Intrinsic, Intrinsic]:
     """Return the two products of a gradient, for tiles of so many outputs and registers of so many entries."""
 
     @intrinsic
     def multiply(context, samples, weights, scores, k, c):
         """``scores[k, c] = samples[k] @ weights[c]``, for the tile that begins at k and c."""
 
-        def generate(target, builder, sig, args):
+        def generate(target: BaseContext, builder: ir.IRBuilder, sig: Signature, args: Sequence[ir.Value]) -> ir.Value:
             samples, weights, scores, k, c = _arrays(target, builder, sig, args)
 
-            def factors(step):
+            def factors(step: ir.Value) -> Factors:
                 column = builder.mul(step, WORD(lanes)), 0
                 of_samples = [_load(builder, samples, (k, i), column, lanes) for i in range(TALL)]
                 return of_samples, [_load(builder, weights, (c, j), column, lanes) for j in range(wide)]
@@ -79,10 +95,10 @@ def products(wide, lanes):
     def add_samples(context, samples, slopes, sums, count, c, f):
         """``sums[c, f] += slopes[:count, c] @ samples[:count, f]``, for the tile that begins at c and f."""
 
-        def generate(target, builder, sig, args):
+        def generate(target: BaseContext, builder: ir.IRBuilder, sig: Signature, args: Sequence[ir.Value]) -> ir.Value:
             samples, slopes, sums, count, c, f = _arrays(target, builder, sig, args)
 
-            def factors(k):
+            def factors(k: ir.Value) -> Factors:
                 of_samples = [_load(builder, samples, (k, 0), (f, i * lanes), lanes) for i in range(TALL)]
                 single = [_load(builder, slopes, (k, 0), (c, j), 1) for j in range(wide)]
                 return of_samples, [taken(builder, slope, slope, [0] * lanes) for slope in single]
@@ -97,12 +113,12 @@ def products(wide, lanes):
     return multiply, add_samples
 
 
-def _times(builder, number, v):
+def _times(builder: ir.IRBuilder, number: ir.Value, v: ir.Value) -> ir.Value:
     one = builder.insert_element(v.type(None), number, PLACE(0))
     return builder.fmul(taken(builder, one, one, [0] * v.type.count), v)
 
 
-def transpositions(classes):
+def transpositions(classes: int) -> tuple[Intrinsic, Intrinsic]:
     """Return the changes of layout between a model (features, classes) and matrices (classes - 1, features).
 
     Each treats the ``TURNED`` features from f on.
@@ -113,7 +129,7 @@ def transpositions(classes):
     def to_weights(context, model, weights, f, unit):
         """``weights[c - 1, f] = unit * (model[f, c] - model[f, 0])``."""
 
-        def generate(target, builder, sig, args):
+        def generate(target: BaseContext, builder: ir.IRBuilder, sig: Signature, args: Sequence[ir.Value]) -> ir.Value:
             model, weights, f, unit = _arrays(target, builder, sig, args)
             entries = _load(builder, model, (f, 0), (WORD(0), 0), size)
             first, *others = (taken(builder, entries, entries, range(c, size, classes)) for c in range(classes))
@@ -129,7 +145,7 @@ def transpositions(classes):
     def to_gradient(context, sums, model, out, f, lam):
         """``out[f, c] = sums[c - 1, f] + lam * model[f, c]``.  The sums of all classes add up to 0."""
 
-        def generate(target, builder, sig, args):
+        def generate(target: BaseContext, builder: ir.IRBuilder, sig: Signature, args: Sequence[ir.Value]) -> ir.Value:
             sums, model, out, f, lam = _arrays(target, builder, sig, args)
             others = [_load(builder, sums, (WORD(0), c), (f, 0), TURNED) for c in range(classes - 1)]
             others = [builder.fpext(column, ir.VectorType(ir.DoubleType(), TURNED)) for column in others]

@@ -87,11 +87,10 @@ def draw_costs(layout: Layout, y: str | None, asked: Roles) -> tuple[Figure, Loo
         "The check is contradicted." if is_contradicted else "",
         "no point: target not reached" if has_gaps else "",
     ]
+    names_sources = len(groups[0]) > 1 or (len(groups) == 1 and blocks[0].source == cells.UNTUNED)
     kinds = [
         Line2D([], [], color=KEY_GREY, linestyle=DASHES.get(block.kind, "-"), label=block.source)
-        for block in (
-            groups[0] if len(groups[0]) > 1 or (len(groups) == 1 and blocks[0].source == cells.UNTUNED) else ()
-        )
+        for block in (groups[0] if names_sources else ())
     ]
     keys = grid.first.get_legend_handles_labels()[0] if has_ax else looks.list_keys()
     draw_legend(grid.first, [*keys, *kinds], "\n".join(filter(None, remarks)), over_title=len(grid.panels) == 1)
@@ -219,10 +218,9 @@ def place_settings(axes: Axes, layout: Layout) -> dict[str, float]:
         axes.margins(x=MARGIN)
         along = axes.xaxis.get_transform().transform(numbers)
         along, shown = (along - along[0]) / (np.ptp(along) or 1), [0]
-        for index in range(1, len(texts)):  # a tick needs room for its label
-            if (along[index] - along[shown[-1]]) * inches > LETTER_WIDTH * (
-                len(texts[index] + texts[shown[-1]]) / 2 + 1
-            ):
+        for index in range(1, len(texts)):
+            room_for_labels = LETTER_WIDTH * (len(texts[index] + texts[shown[-1]]) / 2 + 1)
+            if (along[index] - along[shown[-1]]) * inches > room_for_labels:
                 shown.append(index)
         axes.set_xticks([numbers[index] for index in shown], [texts[index] for index in shown])
     else:

@@ -108,13 +108,8 @@ class Looks:
             Line2D([], [], **self.of(own[0]) | changes | {"label": self.names[key]}) for key, own in self._hues.items()
         ]
         for record, *_ in self._styles.values() if self.roles.style else ():
-            keys.append(
-                Line2D(
-                    [],
-                    [],
-                    **self.of(record) | {"color": KEY_GREY, "label": self.layout.label(record, self.roles.style)},
-                )
-            )
+            in_grey = self.of(record) | {"color": KEY_GREY, "label": self.layout.label(record, self.roles.style)}
+            keys.append(Line2D([], [], **in_grey))
         return keys
 
     def save(self, figure: Figure, path: str | Path | None, about: object) -> None:

@@ -43,9 +43,7 @@ def draw_map(layout: Layout, asked: Roles) -> tuple[Figure, Looks]:
         raise UsageError("a map has no line styles, and its hue is a quantity whose values compete in each cell.")
     across, up = (layout.count((name,)) for name in layout.axes)
     room = canvas.size_for(PAGE_WIDTH, 1)[0] - MARGIN
-    letters = (
-        max(len(layout.label(record, (name,))) + 1 for record in layout.records for name in racing) if racing else 0
-    )
+    letters = max((len(layout.label(record, (name,))) + 1 for record in layout.records for name in racing), default=0)
     has_names = across * letters * LETTER_WIDTH <= room
     looks = Looks(layout, asked, idle=layout.without(racing), whole=() if has_names else racing)
     roles = layout.assign_roles(Roles(row=asked.row, col=asked.col), idle=racing, is_coloured=False)
@@ -59,9 +57,8 @@ def draw_map(layout: Layout, asked: Roles) -> tuple[Figure, Looks]:
     single = (min(PAGE_WIDTH, max(3.25, 1.2 * width + MARGIN)), height + LINE_HEIGHT)
     grid = Grid(rows, single, most_across=max(1, int(room / width)), height=height)
     for panel, axes in grid:
-        _draw_panel(
-            axes, blocks[cast(int, panel.kind)], panel.records, looks, named, has_rivals=layout.count(racing) > 1
-        )
+        block = blocks[cast(int, panel.kind)]
+        _draw_panel(axes, block, panel.records, looks, named, has_rivals=layout.count(racing) > 1)
     grid.share("x", lambda _: "")
     grid.share("y", lambda _: "")
     grid.name_margins()
