@@ -28,6 +28,7 @@ RELEASES = (
     "1.8.0",
     "1.9.0",
     "1.10.0",
+    "1.11.0",
 )
 SOLVED = 1e-5  # relative: two solves of one program, each rounded outwards
 ZERO = 1e-12  # a solver's value for a bound of 0
@@ -38,7 +39,7 @@ BY_LUCK = {"contraction-choco_gossip", "certify_contraction-choco_gossip"}
 # One release gives these constants differently on two processors, mostly in the fourth digit.  So the largest answer
 # counts.  If no answer was recorded on this kind of processor, the bound only has to exist.
 BY_PROCESSOR = {"sublinear"}
-WITH_AVX_512 = {"99c607a", "d4890b8", "1.2.0", "1.5.0", "1.6.0", "1.7.0", "1.8.0", "1.9.0"}
+WITH_AVX_512 = {"99c607a", "d4890b8", "1.2.0", "1.5.0", "1.6.0", "1.7.0", "1.8.0", "1.9.0", "1.11.0"}
 # The releases charged the whole average, although the workers need only its 64 signs.
 CORRECTED = {f"traffic-{name}": {"down": 64} for name in ("demo_sign", "demo_v1", "signsgd_fd", "signsgd_mv")}
 

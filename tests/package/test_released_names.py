@@ -33,6 +33,7 @@ RELEASES = [
     "1.8.0",
     "1.9.0",
     "1.10.0",
+    "1.11.0",
 ]
 pytestmark = pytest.mark.parametrize("release", RELEASES)
 

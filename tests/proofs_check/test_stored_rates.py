@@ -30,7 +30,7 @@ NAMES = {
     ),
 }
 FILES = [(release, name) for release, names in NAMES.items() for name in names]
-LATER_RELEASES = ("a3d6f22", *(f"1.{minor}.0" for minor in range(11)))
+LATER_RELEASES = ("a3d6f22", *(f"1.{minor}.0" for minor in range(12)))
 IN_PRESENT_FORMAT = [(release, name) for release in LATER_RELEASES for name in NAMES["5d3a062"]]
 
 

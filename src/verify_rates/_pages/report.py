@@ -45,7 +45,7 @@ from verify_rates.checks._base.records import Json
 from verify_rates.checks._base.verdicts import Check, State, Verdict, outcome
 from verify_rates.checks._base.verdicts import shown as point
 from verify_rates.checks._by_runs.parabolas import shorter_runs
-from verify_rates.checks._by_runs.runs import measure_from, problem_of
+from verify_rates.checks._by_runs.runs import is_on_users_data, measure_from, problem_of
 from verify_rates.checks.reports._attribution import amounts_to, is_ours, premises_met, verdict_words
 from verify_rates.checks.reports._coverage import what_was_tried
 from verify_rates.checks.reports._notes import LOGS, answer, for_a_review, headline, is_searched, needs_remark
@@ -63,7 +63,7 @@ from verify_rates.checks.reports.report import (
     tightness,
 )
 from verify_rates.checks.reports.result import Result
-from verify_rates.checks.reports.witness import is_on_users_data, stored_with_claim
+from verify_rates.checks.reports.witness import stored_with_claim
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.run import simulate
 from verify_rates.solvers._tracing.latex import MEANINGS, Names, symbol

@@ -48,6 +48,7 @@ from verify_rates.problems import get_problem, problems
 from verify_rates.problems._minimisers import distance_bound, widen_distance
 from verify_rates.problems._sums.terms import TERMS, Term
 from verify_rates.solvers._inputs.problem_kinds import has_terms
+from verify_rates.solvers._inputs.users_data import has_users_data
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._sums import names_in_problem
 from verify_rates.solvers._tensors import TENSOR_WORDS, shapes_of
@@ -117,6 +118,11 @@ def problem_of(spec: Point) -> Oracle:
     if any(isinstance(TERMS.get(name), Term) or not isclass(known.get(name, object)) for name in names):
         return get_problem(**spec)
     return _cached_problem(json.dumps(dict(spec), sort_keys=True, default=str), tuple(map(_stamp, names)))
+
+
+def is_on_users_data(witness: Point) -> bool:
+    """Whether it is a run on the user's own samples or model.  Its script then lists their gradients."""
+    return witness.get("kind") == "run" and has_users_data(problem_of(witness["point"]["problem"]))
 
 
 def _stamp(path: str) -> tuple[int, ...]:

@@ -21,7 +21,6 @@ from verify_rates.checks._base.verdicts import WORST_CASE, Check, Verdict, outco
 from verify_rates.checks._by_runs.formula import check_formula
 from verify_rates.checks._theorem_functions.theorem import Theorem, collect_theorems
 from verify_rates.errors import UsageError
-from verify_rates.solvers._inputs.users_data import has_users_data
 from verify_rates.theory.claims import RELATIONS, Claim, Point, claims, collect
 
 with later():
@@ -32,7 +31,7 @@ with later():
     from verify_rates.checks._by_runs.moments import check_moments
     from verify_rates.checks._by_runs.parabolas import check_witness
     from verify_rates.checks._by_runs.plane.check import check_plane
-    from verify_rates.checks._by_runs.runs import measured, problem_of, recipe
+    from verify_rates.checks._by_runs.runs import measured, recipe
     from verify_rates.checks._by_runs.small.check import check_small
     from verify_rates.checks._by_worst_case.exact_evidence import check_worst_case, replay_instance
     from verify_rates.checks._theorem_functions.witness import repeat_witness
@@ -208,11 +207,6 @@ def _with_local_data(witness: Json, claim: Claim, folder: Path) -> Json:
     for samples in filter(is_name_of_samples, named.values()):
         raise UsageError(f"the witness needs {samples}; give the claim whose run has them, by --from or to vr.replay.")
     return witness
-
-
-def is_on_users_data(witness: Point) -> bool:
-    """Whether it is a run on the user's own samples or model.  Its script then lists their gradients."""
-    return witness.get("kind") == "run" and has_users_data(problem_of(witness["point"]["problem"]))
 
 
 def _replay_statement(witness: Json, given: Claim | Theorem | None) -> Replay:

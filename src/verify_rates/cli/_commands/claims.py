@@ -35,6 +35,7 @@ with later():
     from verify_rates.checks import _pipeline as pipeline
     from verify_rates.checks._base.verdicts import Verdict
     from verify_rates.checks._by_function import split_off_theorems
+    from verify_rates.checks._by_runs.runs import is_on_users_data
     from verify_rates.checks._pipeline import select
     from verify_rates.checks._theorem_functions.theorem import collect_theorems
     from verify_rates.checks.reports import _notes as notes
@@ -268,7 +269,7 @@ def _keep_script(result: Result, path: Path) -> str:
     except Unsupported as reason:
         path.unlink(missing_ok=True)
         return f"Not written: {reason}. "
-    if witness.is_on_users_data(result.witness or {}):
+    if is_on_users_data(result.witness or {}):
         say(f"warning: {path} lists the weights and the gradients of a run on your data.")
     return ""
 
