@@ -117,6 +117,12 @@ def test_beside_an_order_the_remarks_on_a_bound_are_only_in_the_details(make_swe
     assert "No bound: the reason." in str(alone) and "A remark." not in str(alone)
 
 
+def test_a_tie_in_one_column_hides_no_winner_of_the_others(make_sweep):
+    over = {"method": {"a": "gd", "b": "sgd", "c": "local_sgd(H=1)"}, "latency": ["1ms", "1s"]}
+    headline = " ".join(str(make_sweep(TIMED, over, [180, 70, 160, 12, 40, 12])).split("\n\n")[0].split())
+    assert headline == "In tuned runs, c is 4.0 times faster than the next at latency=1ms; b and c tie at latency=1s."
+
+
 def test_the_headline_says_what_each_quantity_gains_and_where(make_sweep):
     e = TIMED.replace(method="dd_ef_sgd")
     over = {"compressor": ["topk:25%", "identity"], "tau": [3, 0], "latency": ["1ms", "1s"], "bandwidth": [1e6, 1e9]}

@@ -168,3 +168,13 @@ def test_gtopk_ends_at_a_higher_loss_than_dense_sgd():
     experiment = FEDERATED.replace(method="sgd", workers=4, steps=30, measure=["loss", "held_out_accuracy"])
     dense, gtopk = rows_of(experiment, {"method": ["sgd", "gtopk(compressor=topk:1%)"]})
     assert dense.last_loss < gtopk.last_loss and gtopk.last_held_out_accuracy > 0.5
+
+
+def test_curves_of_one_error_are_not_named_after_the_errors_of_their_bounds():
+    """One worker has a bound on the function gap, and two have one on the squared distance."""
+    experiment, _ = read("proxskip")
+    checks = vr.guarantee(experiment.replace(samples=100, steps=100), over={"workers": [1, 2]}, jobs=1)
+    assert "workers=2: the error is the squared distance" in str(checks)
+    figure = checks.plot_errors(x="rounds", caption=False)
+    assert [text.get_text() for text in figure.legends[0].texts] == ["1 worker", "2 workers"]
+    assert "squared distance" not in checks.caption(of="plot_errors")

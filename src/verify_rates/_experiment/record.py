@@ -118,10 +118,10 @@ class Experiment(views._Experiment, Packed):
     measure : the error, by default that of ``simulate``.  Of several, the first is timed.
     target : the fraction of the first error to which runs and bounds are timed, as 0.01 or "1%".  For the measure
         "held_out_accuracy", it is the accuracy that the runs must reach, and there is no default.
-    arrival : with "first", as in ``compare``, runs arrive when their mean is at the target, and stays there on average
-        for 50 % more steps.  Dips that the scatter between the seeds explains are smoothed out first.  With "lasting",
-        the mean must not leave the target later either.  Noisy runs then need only stay near it on average, and others
-        must be at it in all later records.
+    arrival : with "first", as in ``compare``, runs reach the target when their mean is at it, and stays there on
+        average for 50 % more steps.  Dips that the scatter between the seeds explains are smoothed out first.  With
+        "lasting", the mean must not leave the target later either.  Noisy runs then need only stay near it on average,
+        and others must be at it in all later records.
 
     Returns
     -------

@@ -93,9 +93,10 @@ def _on_gains(races: Races, results: Mapping[Place, Result], places: Sequence[Pl
         return []
     varied = [name for name in records[0].setting.labels if name not in dict(case_of(records[0]))]
     varied = [name for name in varied if len(split(records, (name,))) > 1]
-    won = _places_by_value(_find_winners(results)).values()
+    winners = _find_winners(results)
+    won = _places_by_value(winners).values()
     wins = list(_on_wins(results, places, unit)) if all(map(is_box, won)) else []
-    has_all_winners = bool(wins) and sum(map(len, won)) == len(races)
+    has_all_winners = bool(wins) and len(winners) == len(races)
     by_quantity = {name: list(describe_gains(races, places, name, unit)) for name in varied}
     gains = [clause for clauses in by_quantity.values() for clause in clauses]
     if len(varied) > 1 and gains:
@@ -105,7 +106,8 @@ def _on_gains(races: Races, results: Mapping[Place, Result], places: Sequence[Pl
     if all(len(race) == 2 for race in races.values()):
         return wins or gains
     if varied == ["method"]:  # its first value need not be a baseline
-        return wins if has_all_winners or len(places) == 1 else gains
+        draws = {place: result for place, result in results.items() if place not in winners}
+        return [*wins, *_on_draws(draws, places, unit)] if wins or len(places) == 1 else gains
     return gains
 
 

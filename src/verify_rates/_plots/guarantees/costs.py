@@ -51,6 +51,7 @@ def draw_costs(layout: Layout, y: str | None, asked: Roles) -> tuple[Figure, Loo
     """The user's own axes have all curves, and the first measure."""
     records, blocks, has_ax = layout.records, layout.choose_blocks(y), "ax" in canvas.style()
     looks = Looks(layout, asked, whole=layout.without(layout.axes) if has_ax else ())
+    looks.name_timed_errors()
     if blocks[0].kind == LAST:
         groups = [[block] for block in blocks[: 1 if has_ax else None]]
     else:

@@ -79,9 +79,7 @@ class Looks:
                 raise UsageError(f"the colours of this figure stand for {' and '.join(hue)}; give hue={some[0]!r}.")
             meant = (key for key, own in self._hues.items() if key_of(own[0], some) == values)
             self._colours |= dict.fromkeys(meant, to_rgba(colour))
-        self.names = {
-            key: layout.label(own[0], hue) + no_formula(layout.note_on_error(own)) for key, own in self._hues.items()
-        }
+        self.names = {key: layout.label(own[0], hue) for key, own in self._hues.items()}
         for label in layout.given_labels:
             venue_styles.check_label(label)
 
@@ -91,6 +89,10 @@ class Looks:
     def extend_names(self, ending_of: Callable[[Sequence[Record]], str]) -> None:
         """Add to the name of each colour what its settings need."""
         self.names = {key: name + ending_of(self._hues[key]) for key, name in self.names.items()}
+
+    def name_timed_errors(self) -> None:
+        """Add the error of each colour's costs, if these differ.  A figure of errors names its own on the axis."""
+        self.extend_names(lambda own: no_formula(self.layout.note_on_error(own)))
 
     def of(self, record: Record) -> dict:
         """Return the options of its curve.  Markers go with the line styles, or else with the colours."""

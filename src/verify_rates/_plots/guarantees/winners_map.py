@@ -46,6 +46,7 @@ def draw_map(layout: Layout, asked: Roles) -> tuple[Figure, Looks]:
     letters = max((len(layout.label(record, (name,))) + 1 for record in layout.records for name in racing), default=0)
     has_names = across * letters * LETTER_WIDTH <= room
     looks = Looks(layout, asked, idle=layout.without(racing), whole=() if has_names else racing)
+    looks.name_timed_errors()
     roles = layout.assign_roles(Roles(row=asked.row, col=asked.col), idle=racing, is_coloured=False)
     blocks = layout.choose_blocks(None)[: 1 if "ax" in canvas.style() or layout.records[0].leads_with_last else None]
 
