@@ -84,12 +84,10 @@ EXPERIMENT = PaperExperiment(
         "The bound is drawn for a target of 10 %, since a run on the hard function to 1 % would take too long."
     ),
     hindsight="We chose the threshold 0.15 after runs had shown that it saves traffic, while 0.01 saves none.",
-    finding=(
-        "The threshold saves most of the traffic of SGD. It ties with top-k where the two send about equally much, and "
-        "a lower threshold is slower. A higher one can be a little faster by sending less than one entry a step, "
-        "which top-k cannot do. At its best batch, the baseline wins by not compressing at all. The paper's second "
-        "effect does appear: variance reduction allows a longer step, and its gain grows as the accuracy tightens."
-    ),
+    finding="The threshold saves most of the traffic of SGD. It is a little slower than top-k where the two send about "
+    "equally much, and much slower at a lower threshold. A higher one can be a little faster by sending less than one "
+    "entry a step, which top-k cannot do. At its best batch, the baseline wins by not compressing at all. The paper's "
+    "second effect does appear: variance reduction allows a longer step, and its gain grows as the accuracy tightens.",
     our_bound=Contender(
         "EC-SGD",
         "ec_sgd(compressor=hard_threshold(lam=0.01))",

@@ -74,7 +74,7 @@ EXPERIMENT = PaperExperiment(
     "on other tasks.",
     finding="The effect appears once an average takes as long as a batch. On slower links, almost all of the gain "
     "comes from the accumulation, since overlap alone can hide only one batch. Adam recovers most of the difference "
-    "when it may accumulate too. ACCO is then still faster, but by too little to rely on for this task.",
+    "when it may accumulate too. ACCO is then still ahead, but the seeds do not decide this.",
 )
 NOISY = {"problem": {"name": "quadratic", "n": 4, "d": 10, "L": 1.0, "mu": 0.1, "zeta2_star": 1.0, "sigma2": 0.5}}
 NONCONVEX = {"problem": {"name": "nonconvex_logistic", "data": "breast_cancer", "n": 4, "lam": 1e-1, "sigma2": 0.5}}

@@ -94,8 +94,8 @@ EXPERIMENT = PaperExperiment(
     "20 % on sorted ones. Equal steps reach 1 % on both.",
     finding="The effect appears at a moderate accuracy on shuffled samples: the extra steps of the fast devices save "
     "rounds, also at the best batch. But they give those devices' data more weight, so the error has a floor that "
-    "rises with the ratio of the speeds. On sorted samples there is no clear gain, and at the largest ratio unequal "
-    "steps are much slower.",
+    "rises with the ratio of the speeds. On sorted samples there is little or no gain, and at the largest ratio "
+    "unequal steps are much slower.",
 )
 
 SHARE = "1 - (1 - a)**tau"  # adaptive_dfl.1: A_i, a = eta*h

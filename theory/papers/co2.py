@@ -85,12 +85,11 @@ EXPERIMENT = PaperExperiment(
     "to four times slower. A trial with one sample had then shown a gain. The outer learning rate is tuned "
     "because a trial on the map had shown that 1 is too large on slow links.",
     finding="At the given batch the effect appears: CO2 keeps its time while the link gets a hundred times slower, and "
-    "the synchronous methods fall far behind. Most of this comes from the local steps. With a larger batch, Adam "
-    "comes close. On the small regression, SGD with momentum is faster than CO2 once it takes exact gradients. "
-    "The overlap itself can at most halve the time of a round, while the late averages "
-    "cost further steps. It helps where an average takes about one round, though on the language model by too little "
-    "to rely on. On much faster or slower links, SlowMo is at least as fast, and on the language model "
-    "clearly faster.",
+    "the synchronous methods fall far behind. Most of this comes from the local steps. With a larger batch, Adam comes "
+    "close. On the small regression, SGD with momentum is faster than CO2 once it takes exact gradients. The overlap "
+    "itself can at most halve the time of a round, while the late averages cost further steps. It helps where an "
+    "average takes about one round, though on the language model by too little to rely on. On much faster or slower "
+    "links, SlowMo is at least as fast, and on the language model clearly faster on the widest link.",
     our_bound=Contender("CO2 without clipping", UNCLIPPED, _BOUNDED),
     papers_bound=Contender("CO2 without clipping", UNCLIPPED, {**_BOUNDED, "claim": "co2.1"}),
     map=Map(

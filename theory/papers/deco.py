@@ -113,18 +113,16 @@ EXPERIMENT = PaperExperiment(
     "races before their first run. We have read the paper's abstracts, and only recall its rule.",
     hindsight="In a first run on constant networks, two shares had been rounded up, so that their messages did not "
     "fit into a step. We rounded them down, which is one entry less.",
-    finding="The gain over SGD appears on both tasks, and a smaller one stays when SGD gets its best batch. "
-    "The rule can beat a static choice that was made for another link. "
-    "Adapting during a run shows no clear gain over one that was made for the same link. "
-    "On broadband, the controller leads neither "
-    "static choice. On the bus, where the bandwidth varies more, it is a little ahead of its own choice for the mean. "
-    "But their intervals overlap, and it ties with the best static choice in "
-    "hindsight. That choice simply sends less, which costs this task few steps. The controller needs no such "
-    "search, though its step size was tuned on the trace too. "
-    "On constant networks, the rule does at least as well on the regression as tuning by runs, "
-    "and it beats the static choice once the latency grows. On the language model, the longer delay costs as much in "
-    "steps as it saves in waiting, so the rule beats the static choice only at the lowest bandwidth. Compression adds "
-    "only about a tenth to the steps of the delayed method.",
+    finding="The gain over SGD appears on both tasks, and a smaller one stays when SGD gets its best batch. The rule "
+    "can beat a static choice that was made for another link. Adapting during a run gains little or nothing over one "
+    "that was made for the same link. On broadband, the controller leads neither static choice. On the bus, where the "
+    "bandwidth varies more, it is about 1.2 times faster than its own choice for the mean, though clearly so only at "
+    "the shorter latency. But it ties with the best static choice in hindsight. That choice simply sends less, which "
+    "costs this task few steps. The controller needs no such search, though its step size was tuned on the trace too. "
+    "On constant networks, the rule does at least as well on the regression as tuning by runs, and it beats the static "
+    "choice once the latency grows. On the language model, the longer delay costs as much in steps as it saves in "
+    "waiting, so the rule beats the static choice only at the lowest bandwidth. Compression adds only about a tenth to "
+    "the steps of the delayed method.",
     our_bound=Contender(
         "DeCo-SGD with tuned delay and share",
         "dd_ef_sgd",
@@ -144,8 +142,8 @@ EXPERIMENT = PaperExperiment(
             "bandwidth": "500Mbit/s",
         },
         verdict="On a slow link DeCo-SGD beats SGD, also when both get their best batch, and its rule picks one of the "
-        "fastest cells of the map. But SGD with momentum beats every cell, and adapting during a run shows no clear "
-        "gain over a static choice for the same link. We prove a bound of our own for all delays and compression "
+        "fastest cells of the map. But SGD with momentum beats every cell, and adapting during a run gains nothing "
+        "over the best static choice for the same link. We prove a bound of our own for all delays and compression "
         "ratios, in which their costs add.",
         rule={"tau": 6, "delta": 6 / 128},
     ),

@@ -108,8 +108,8 @@ EXPERIMENT = PaperExperiment(
     "the saved bandwidth plays little part. The rounds, fragments and delay are the paper's. The learning rates and "
     "momenta are tuned, and the target is the loss that Adam reaches in about 400 steps.",
     finding="The resilience appears: failures slow Decoupled DiLoCo only by about the share of steps that its learners "
-    "miss, so it beats the same method in lockstep. It needs at least 1.6 times the steps of data-parallel Adam, so "
-    "without failures the two tie. With failures it is faster, also when both get their best batch.",
+    "miss, so it beats the same method in lockstep. It needs at least 1.6 times the steps of data-parallel Adam, so it "
+    "gains nothing without failures. With failures it is faster, also when both get their best batch.",
 )
 
 YEAR = Fraction(31_557_600)  # seconds

@@ -87,8 +87,8 @@ EXPERIMENT = PaperExperiment(
     "shown no gain. We allowed more than 16 batches after Adam had done best with that many.",
     finding="DeMo is much faster on slow links, and without compression it only ties with Adam. A large batch lets "
     "Adam make up much of the difference, but not all. Unlike in the paper, DeMo needs more steps than Adam, so it "
-    "gains nothing on the fastest link. The compression causes these extra steps, probably because so short a run "
-    "sends each coefficient only a few times.",
+    "gains nothing on the fastest link. But its seeds differ too much to be sure of these extra steps. Their probable "
+    "cause is that so short a run sends each coefficient only a few times.",
     not_drawn="a description gives the order O(1/sqrt(T)) + O(1/sqrt(N)) for N workers, but not how it depends on the "
     "problem or on the compression",
 )

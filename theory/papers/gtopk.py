@@ -84,14 +84,13 @@ EXPERIMENT = PaperExperiment(
     "of its start, while both baselines reached 1 %. So we relaxed the target to 5 % for all, and added the wider "
     "language model. Its target lies a little above the loss of dense SGD after 256 steps. At the paper's share, "
     "a step changes only 5 of its weights, and one untuned trial was far from the target after 4,096 steps.",
-    finding="On the language model and the paper's link, gTop-k beats dense SGD but is a little slower than "
-    "top-k. On faster links it is far behind top-k. Both gain from their best batch, and the seeds then do not "
-    "decide between them. "
-    "On the regression, a step of gTop-k is cheaper than one of top-k from eight workers on, as the paper's costs say, "
-    "but it needs too many more steps to finish sooner. From 16 workers on, even dense SGD is faster. With 32 workers, "
-    "gTop-k needs more steps than with 4, while top-k needs fewer, and a larger batch does not help it. The probable "
-    "cause is that a step changes only k entries however many workers there are, and that the merges lose a part of "
-    "the gradient.",
+    finding="On the language model and the paper's link, gTop-k beats dense SGD. It is a little behind top-k, but the "
+    "seeds do not decide this. On faster links it is far behind top-k. Both gain from their best batch, and top-k is "
+    "then clearly faster. On the regression, a step of gTop-k is cheaper than one of top-k from eight workers on, as "
+    "the paper's costs say, but it needs too many more steps to finish sooner. From 16 workers on, even dense SGD is "
+    "faster. With 32 workers, gTop-k needs more steps than with 4, while top-k needs fewer, and a larger batch does "
+    "not help it. The probable cause is that a step changes only k entries however many workers there are, and that "
+    "the merges lose a part of the gradient.",
     not_drawn="a description of the companion paper gives the assumption of its theorem, but no formula",
 )
 CODE: dict[str, Any] = dict(kind="identity", source=Source("released code", read=Reading.CODE))

@@ -94,11 +94,11 @@ EXPERIMENT = PaperExperiment(
     "values are ours, since we lack those of the paper. The numbers of steps stay the same when the batch is tuned.",
     hindsight="We ran the random shards first, and the two merges tied there. We then added the race in which every "
     "worker samples from all the data, since that is what the paper assumes.",
-    finding="The overlap helps at all but the shortest delay, and more so the longer the delay: on shared data, the "
-    "time of LOSCAR-SGD hardly grows. A larger batch lets the method that waits recover a part of that gain. The "
-    "corrected merge is at most slightly ahead of overwriting, probably because overwriting loses the progress on "
-    "only a tenth of the entries. With a shard for each worker, the sparse methods need many more steps, and dense "
-    "local SGD has the shortest times on this fast link.",
+    finding="The overlap helps, and more so the longer the delay: on shared data, the time of LOSCAR-SGD hardly grows. "
+    "A larger batch lets the method that waits recover a part of that gain. The corrected merge is at most slightly "
+    "ahead of overwriting, probably because overwriting loses the progress on only a tenth of the entries. With a "
+    "shard for each worker, the sparse methods need many more steps, and dense local SGD has the shortest times on "
+    "this fast link.",
     not_drawn="a description says which terms the theorem has, but gives no formula",
 )
 UNEQUAL = {"N": (1, 2, 2, 3, 3, 1, 2, 4), "Q": (0, 1, 2, 0, 1, 3, 1, 0)}

@@ -81,12 +81,10 @@ EXPERIMENT = PaperExperiment(
         "lengths for a run of 5,469 steps, and we keep them for our shorter one. Our step sizes are constant, and we "
         "do not run the variant whose rounds grow."
     ),
-    finding=(
-        "The effect appears: with 91 local steps, the run needs about as many steps as with 5, and few more than with "
-        "1, so nearly all the saved rounds are saved time. A larger batch also saves rounds. It takes away most of the "
-        "gain at a high latency, and nearly all of it on the fast link. Rounds of several hundred steps gain nothing "
-        "more there, since the whole run then has only a few of them."
-    ),
+    finding="The effect appears: with 91 local steps, the run needs only about a tenth more steps than with 5 or with "
+    "1, so nearly all the saved rounds are saved time. A larger batch also saves rounds. It takes away most of the "
+    "gain at a high latency, and nearly all of it on the fast link. Rounds of several hundred steps gain nothing more "
+    "there, since the whole run then has only a few of them.",
     our_bound=replace(_LUPA, asked=_OVER_LATENCY),
     papers_bound=replace(_LUPA, asked=_OVER_LATENCY | {"claim": "lupa.2"}),
 )

@@ -81,8 +81,8 @@ EXPERIMENT = PaperExperiment(
     "links, and draws these steps at random.",
     finding="The effect appears: at half the budget, MATCHA needs as many steps as gossip on all links, and smaller "
     "budgets gain more. A larger batch also saves messages, and so removes much of the gain. The optimised "
-    "probabilities add no clear gain over equal ones, probably because workers with shuffled samples need little "
-    "mixing. MATCHA is clearly ahead of periodic gossip only at the two smallest budgets.",
+    "probabilities gain at most about a tenth over equal ones, probably because workers with shuffled samples need "
+    "little mixing. MATCHA is clearly ahead of periodic gossip only at the two smallest budgets.",
     our_bound=Contender(
         "MATCHA",
         "gossip_sgd",

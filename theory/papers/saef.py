@@ -95,13 +95,11 @@ EXPERIMENT = PaperExperiment(
         "We chose this baseline and added the language model after runs on logistic regression. There SAEF had beaten "
         "error feedback with uncompressed downloads, but had lost against this baseline."
     ),
-    finding=(
-        "The effect appears in the steps on the language model: the step ahead allows a longer step size and saves "
-        "about a quarter of them, and more at a large batch. The average of the errors saves few there, and on a "
-        "narrow link its whole vectors use up the gain. On logistic regression at the given batch, SAEF saves steps "
-        "only at the smallest share, and it is slower than plain error feedback at all but the largest, where they "
-        "tie. With the best batches, SAEF is faster on both tasks."
-    ),
+    finding="The effect appears in the steps on the language model: the step ahead allows a longer step size and saves "
+    "about a quarter of them, and more at a large batch. Only at that batch is the saving beyond the seeds' intervals. "
+    "The average of the errors saves few there, and on a narrow link its whole vectors use up the gain. On logistic "
+    "regression at the given batch, SAEF saves steps only at the smallest share, and it is slower than plain error "
+    "feedback at all but the largest, where they tie. With the best batches, SAEF is faster on both tasks.",
     our_bound=Contender(
         "SAEF without momentum",
         "saef(beta=0, compressor=topk:5%)",

@@ -93,13 +93,10 @@ EXPERIMENT = PaperExperiment(
         "the dense minimiser. We added the shares of 75 % and 35 % to the figure, in place of 10 %, after both masks "
         "had missed the target by far at that share."
     ),
-    finding=(
-        "The effect appears in part. With half of the weights, a round costs half as much and the run needs about 30 % "
-        "more rounds, which leaves a small gain at the given batch, and none at the best one. A random mask is "
-        "slightly slower, by too little to rely on for this task. "
-        "With a fifth of the weights, both masks stay above the target loss even after 16 times the "
-        "budget, probably because this network has few weights to spare."
-    ),
+    finding="The effect appears in part. With half of the weights, a round costs half as much and the run needs about "
+    "40 % more rounds. That leaves a small lead, which the seeds do not decide, at the given batch or at the best one. "
+    "A random mask does about as well. With a fifth of the weights, both masks stay above the target loss even after "
+    "16 times the budget, probably because this network has few weights to spare.",
 )
 
 

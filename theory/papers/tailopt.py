@@ -108,10 +108,11 @@ EXPERIMENT = PaperExperiment(
     hindsight="We chose Student noise after runs without heavy tails had shown no gain, and a trial with the tail "
     "index 1.5 had shown one.",
     finding="The effect appears on the quadratic: heavier tails force local SGD to take ever shorter steps, while "
-    "Bi2Clip's time shows no trend. At the heaviest tails, single draws decide the runs of local SGD, so the size of "
-    "the gain is very uncertain, and its tuning is rough. On the language model, Bi2Clip is somewhat faster than local "
-    "SGD, also with the best batches, and ties with local steps of Adam. At the given batch it takes an outer learning "
-    "rate of 2, which the other two lack, so the clipping need not be the cause.",
+    "Bi2Clip's time does not even double. At the heaviest tails, single draws decide the runs of local SGD, so the "
+    "size of the gain is very uncertain, and its tuning is rough. On the language model, Bi2Clip is somewhat ahead of "
+    "local SGD, but clearly so only with the best batches. The seeds do not separate it from local steps of Adam. At "
+    "the given batch it takes an outer learning rate of 2, which the other two lack, so the clipping need not be the "
+    "cause.",
 )
 HEAVY = {"name": "one_minus_cos", "n": 1, "d": 1, "L": 1.0, "omega": 1.0, "noise": "pareto"}
 # E|noise|^a = scale^a*b/(b-a), b the tail; the gradient itself is at most L/omega = 1.

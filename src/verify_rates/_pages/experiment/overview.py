@@ -27,8 +27,6 @@ The seconds of a step are modelled, mostly for vectors of 50 MB, which are far l
 - Each time has a 95 % interval over the seeds. It can have no width, since runs end after whole rounds, and \
 some have nothing random. \
 The brackets hold all ratios that the two intervals allow.
-- Close races, whose brackets came within a factor of 1.25 of a tie, were measured with up to 256 seeds. \
-Most others had eight, which makes their times a little too short and their intervals too narrow.
 - Two methods tie if the longer time is at most {TIE} times the shorter one. \
 A larger lead is undecided while the brackets contain 1. A gain has as many digits as this rule needs.
 - The first gain keeps the given batch, as most papers do. For the second, each method may average as many batches as \
