@@ -139,7 +139,7 @@ def test_a_factor_of_two_is_found_and_named(monkeypatch, name, factor):
     runs = runs_of(method, **options)
     assert costs.find_fault(runs) == ""
     plant(monkeypatch, factor)
-    assert costs.find_fault(runs).endswith(unit)
+    assert costs.find_fault(runs).endswith("takes 1 round" if name == "rounds" else unit)
 
 
 @pytest.mark.parametrize("compressor", [None, "topk:3"])
