@@ -138,7 +138,7 @@ def test_the_winner_is_named_among_the_methods_that_were_asked_for(race):
     (sweep,) = race.sweeps
     studies = list(map(with_seconds, sweep.studies, [8, 4, 4, 2]))
     answer, *_, reference = write_headline(make_races([replace(sweep, studies=studies)]))
-    assert answer.startswith("DeCo-SGD is fastest in both cases, by 2.0 times")
+    assert answer == "DeCo-SGD is fastest in both cases, by 2.0 times, apart from the reference rows."
     assert reference == "The reference row 'Best static choice in hindsight' is another 2.0 times faster in both cases."
     assert "in hindsight (reference)" in str(race)
 

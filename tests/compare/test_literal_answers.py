@@ -77,9 +77,9 @@ def test_a_method_has_the_least_time_as_often_as_it_is_called_fastest(stored):
     headlines = 0
     for result in (Comparison.from_dict(data) for data in stored if "over" not in data):
         if said := re.match(r"(.*?) is fastest(?: in (?:all )?(\d+|both))?", words(result)):
-            cases = {}
+            cases, omits_references = {}, "apart from the reference rows" in words(result)
             for sweep in result.sweeps:
-                for study in sweep.studies:
+                for study in (one for one in sweep.studies if not (omits_references and one.facts.is_reference)):
                     for point in (point for point in study.points if math.isfinite(point.tuned)):
                         cases.setdefault((sweep.axis, study.problem, point.value), {})[study.title] = point.tuned
             wins = sum(min(times, key=times.get) in said[1] for times in cases.values())
@@ -106,7 +106,9 @@ def test_doubtful_runs_get_no_winner_and_no_advice(stored):
 
 def test_a_doubt_about_one_problem_leaves_the_winner_of_another(stored):
     data = deepcopy(next(filter(has_bars_with_a_winner, stored)))
-    data["studies"] += [study | {"problem": "a toy", "remarks": DOUBTS[:1]} for study in data["studies"]]
+    data["studies"] += [
+        study | {"problem": "a toy", "remarks": DOUBTS[:1], "doubts": DOUBTS[:1]} for study in data["studies"]
+    ]
     result = Comparison.from_dict(data | {"advice": ["Next, train."]})
     assert " is fastest, by" in words(result) and "That leaves out a toy" in words(result) and result.advice
 

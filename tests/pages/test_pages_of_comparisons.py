@@ -190,7 +190,7 @@ def test_a_page_with_a_map_opens_with_its_verdict_a_figure_and_a_command(slug):
 def test_the_verdicts_on_co2_and_deco_follow_from_their_runs():
     co2, deco = ([Raced(race, Stored(slug)) for race in in_order(EXPERIMENTS[slug])] for slug in ("co2", "deco"))
     assert {one.given_batch.verdict for one in co2 + deco} | {one.best_batch.verdict for one in deco} == {"faster"}
-    assert [one.own_idea.verdict for one in co2] == ["faster", "faster"] and co2[1].best_batch.verdict == "slower"
+    assert [one.own_idea.verdict for one in co2] == ["undecided", "faster"] and co2[1].best_batch.verdict == "slower"
     assert {one.own_idea.verdict for one in deco if "trace" in one.race.asked} <= {"a tie", "undecided"}
     numbers = section("deco", EXPERIMENTS["deco"])
     assert re.search("SGD with momentum .* beats every cell", numbers)

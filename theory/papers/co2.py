@@ -88,8 +88,8 @@ EXPERIMENT = PaperExperiment(
     "the synchronous methods fall far behind. Most of this comes from the local steps. With a larger batch, Adam comes "
     "close. On the small regression, SGD with momentum is faster than CO2 once it takes exact gradients. The overlap "
     "itself can at most halve the time of a round, while the late averages cost further steps. It helps where an "
-    "average takes about one round, though on the language model by too little to rely on. On much faster or slower "
-    "links, SlowMo is at least as fast, and on the language model clearly faster on the widest link.",
+    "average takes about one round, though on the language model the seeds do not decide this. On much faster or "
+    "slower links, SlowMo is at least as fast, and on the language model clearly faster on the widest link.",
     our_bound=Contender("CO2 without clipping", UNCLIPPED, _BOUNDED),
     papers_bound=Contender("CO2 without clipping", UNCLIPPED, {**_BOUNDED, "claim": "co2.1"}),
     map=Map(
@@ -104,9 +104,9 @@ EXPERIMENT = PaperExperiment(
             "workers": 8,
         },
         verdict="At a fixed batch, CO2 is many times faster than synchronous training on a slow link. Most of that "
-        "gain comes from its local steps, and the overlap adds a smaller part. Once all methods get "
-        "their best batch, Adam comes close on a language model, and SGD with momentum is faster on a regression. We "
-        "prove a bound of our own for all parameters, without the clipping.",
+        "gain comes from its local steps. The overlap adds a smaller part on a regression, and nothing clear on a "
+        "language model. Once all methods get their best batch, Adam comes close on a language model, and SGD with "
+        "momentum is faster on a regression. We prove a bound of our own for all parameters, without the clipping.",
     ),
     without_idea="without overlap",
 )

@@ -46,9 +46,12 @@ class Finish(NamedTuple):
 def write_headline(races: Sequence[Race]) -> list[str]:
     """Return the paragraphs that open the answer.  Only the problems whose runs are not in doubt have winners."""
     asked = [race.as_asked for race in races]
-    if len(asked[0].studies) < len(races[0].studies):
-        return [*write_headline(asked), *_describe_references([race for race in races if not race.doubts])]
     ranked = [race for race in races if not race.doubts]
+    if len(asked[0].studies) < len(races[0].studies):
+        answer, *others = write_headline(asked)
+        if ranked and len(asked[0].studies) > 1:  # a reference row may be faster, although not clearly
+            answer = f"{answer.removesuffix('.')}, apart from the reference rows."
+        return [answer, *others, *_describe_references(ranked)]
     if len(ranked) == len(races) or len(races[0].studies) == 1:
         return _describe_results(races)
     if not ranked:
