@@ -31,4 +31,10 @@ e = vr.Experiment(
     delayed_ef21, "logistic(lam=0.1)", hyper, compressor="randk:20", steps=150, seeds=20, measure="distance"
 )
 path = sys.argv[1] if len(sys.argv) > 1 else "bound.pdf"
-vr.guarantee(e).plot(path, venue="icml", width="column", labels=["our bound"], colors=["black"])
+vr.guarantee(e).plot(
+    path,
+    venue="icml",
+    width="column",
+    labels=["our bound"],
+    colors=["black"],
+)
