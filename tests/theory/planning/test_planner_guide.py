@@ -31,5 +31,8 @@ def test_a_command_prints_what_the_guide_shows(command, shown, tmp_path, monkeyp
     Path("sites.csv").write_text(re.search(r"```text\n(from,.*?)```", GUIDE, re.DOTALL)[1])
     printed = CliRunner().invoke(main, shlex.split(command)).stdout
     assert printed.splitlines()[0] == shown.splitlines()[0]
+    shown, left_out, _ = shown.partition("...\n")
+    if left_out:
+        printed = "\n".join(printed.splitlines()[: len(shown.splitlines())])
     words, numbers = words_and_numbers(shown)
     assert words_and_numbers(printed) == (words, pytest.approx(numbers, rel=SEARCHED))
