@@ -152,10 +152,6 @@ class Timing(ProvedTimes):
             return None
         return math.nan if math.isnan(self.share) else self.clock.seconds_after(self.steps[kind])
 
-    def duration(self, steps: float) -> float:
-        """Return the seconds of these steps, or without a network the steps themselves."""
-        return self.clock.seconds_after(steps) if self.clock and math.isfinite(steps) else steps
-
     @cached_property
     def tuned_runs(self) -> History | None:
         """They are made again, for costs that only these very runs know."""

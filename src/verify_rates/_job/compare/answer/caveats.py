@@ -15,7 +15,7 @@ from verify_rates._job.compare.answer.doubts import join_doubts, list_warnings
 from verify_rates._job.compare.answer.old_phrases import ends_of, facts_of, has_caveat
 from verify_rates._job.compare.answer.records import SPLITS, Entry
 from verify_rates._job.compare.answer.result import Study
-from verify_rates._job.experiment.caveats import Caveat, Kind, on_mean_model, on_momentum
+from verify_rates._job.experiment.caveats import LEAD_BY_MOMENTUM, Caveat, Kind, on_mean_model
 from verify_rates._job.pricing.number_formats import UNCOMPRESSED
 from verify_rates._job.race.record import Record
 from verify_rates._job.race.standings import Rank, find_standings, list_leaders_by_momentum
@@ -59,7 +59,7 @@ def with_caveats(entries: Sequence[Entry], baselines: Sequence[Entry]) -> list[E
         if entry.point.unpaid and (is_ahead or len(ranks) == len(cases)):  # a single setting is the answer
             yield Caveat(Kind.REDUCED, entry.point.unpaid, is_warning=True)
         if method in leading_methods:
-            yield on_momentum("the lead")
+            yield LEAD_BY_MOMENTUM
         if ends.get(method):
             yield Caveat(Kind.REMARK, f"tuning ended at the edge of its range, at {join_with_and(ends[method])}")
 

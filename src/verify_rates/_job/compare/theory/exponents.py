@@ -57,10 +57,6 @@ class Probe(NamedTuple):
     far: Mapping[str, float]
     obstacle: str = ""
 
-    @property
-    def name(self) -> str:
-        return f"{self.symbol} with {self.obstacle}" if self.obstacle else self.symbol
-
     def values_at_ends(self, convex: bool) -> list[dict[str, float]]:
         return [{**EASY_CASE, "target": TARGETS[convex], **self.base, self.varies: end} for end in self.ends]
 
@@ -100,8 +96,8 @@ def measure_exponents(tester: BoundTester, convex: bool, drifts: bool) -> Iterat
             doing(f"{tester.runner.method.name}: tuned runs on the hard function, against {probe.symbol}")
             found = _ProbeMeasurement(tester, probe, convex).exponent()
             bound_says_nothing = found.growth is Growth.SILENT
-            if bound_says_nothing and probe.name in WITH_EQUAL_WORKERS:
-                found = _ProbeMeasurement(tester, WITH_EQUAL_WORKERS[probe.name], convex).exponent()
+            if bound_says_nothing and probe.symbol in WITH_EQUAL_WORKERS:
+                found = _ProbeMeasurement(tester, WITH_EQUAL_WORKERS[probe.symbol], convex).exponent()
             yield found
 
 

@@ -17,7 +17,6 @@ from verify_rates._support.plain_data import plain
 # The runs bring their own warnings on the data and the network.
 IN_WARNINGS = (
     Kind.OTHER_MEASURE,
-    Kind.EQUAL_WEIGHTS,
     Kind.ROUNDED_RATIO,
     Kind.GIVEN_RATE,
     Kind.NO_TUNED_TIME,

@@ -220,7 +220,7 @@ def with_caveats_of_race(answers: Sweep[Findings], records: Sequence[Record]) ->
         if is_any_rate_tuned and record.was_tuned and record.tuned and record.tuned.has_given_rate:
             added.append(GIVEN_RATE)
         if record.setting.name_of_runs in by_momentum:
-            added.append(caveats.on_momentum("the lead"))
+            added.append(caveats.LEAD_BY_MOMENTUM)
         yield replace(record, caveats=[*added, *record.caveats, *shared])
 
 

@@ -45,7 +45,6 @@ class Plan:
     rates_at : gives the user's own schedule for a step size.  It does not depend on the length of a run.
     budget : in a race to a loss, the target is the loss that the first method has after so many steps.
     most_rounds : a run that needs more is cut.
-    overshoot : whether a run may rise above its first error.
     cores : those that the seeds of one run may use.
     rounds : those of one experiment, if its own network decides who takes part.
     is_map : the answer is a table over one or two quantities, such as tau and delta.  Each axis is then one network.
@@ -65,7 +64,6 @@ class Plan:
     rates_at: Callable[[float], object] | None = field(default=None, repr=False)
     budget: int | None = None
     most_rounds: float = math.inf
-    overshoot: bool = True
     cores: int = 1
     rounds: Rounds | None = None
     is_map: bool = False

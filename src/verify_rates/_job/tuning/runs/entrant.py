@@ -174,7 +174,6 @@ class Entrant:
             cache=self.cache,
             schedule=plan.schedule,
             rates_at=plan.rates_at,
-            overshoot=plan.overshoot,
             cores=plan.cores,
             training_seeds=1 if plan.budget else SEARCH_SEEDS,  # at a constant learning rate, a loss stays noisy
             fewest_seeds=MIN_FRESH_SEEDS if plan.most_seeds else plan.seeds,  # the user has given their number

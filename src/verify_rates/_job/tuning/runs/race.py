@@ -69,7 +69,7 @@ class Race:
     @classmethod
     def of(cls, runner: Runner, task: Task, settings: Settings, eps: float, horizon: float) -> Race | None:
         """Return None unless the runs are expensive, are timed by their last accuracy, and can pause."""
-        if not (runner.is_dear and task.is_accuracy and runner.take == "last" and runner.overshoot):
+        if not (runner.is_dear and task.is_accuracy and runner.take == "last"):
             return None
         like = runner._plan_run(task, settings, 1.0, eps, math.ceil(horizon), fresh=False)
         if not (hasattr(task.problem, "_with_tiles") and can_pause(_plan_of(runner, task, like))):
