@@ -18,7 +18,7 @@ from functools import cache, partial
 
 import numpy as np
 
-from verify_rates._job.experiment.runs import experiment_of, setup_of
+from verify_rates._job.experiment.runs import experiment_of, require_as_it_ran, setup_of
 from verify_rates._job.experiment.times import share_of
 from verify_rates._job.guarantees.assumptions import (
     VARYING_SAMPLE,
@@ -61,7 +61,6 @@ from verify_rates._support.progress import is_wanted, meanwhile
 from verify_rates.checks._base.accuracy import accuracy_on
 from verify_rates.checks._base.mean_of_rounds import MEAN_OF_ROUNDS
 from verify_rates.errors import Unsupported, UsageError, whole
-from verify_rates.problems._edits import require_unedited
 from verify_rates.problems._minimisers import describe_rough_minimiser
 from verify_rates.solvers._engine.history import History, Setup
 from verify_rates.solvers._scaled_losses import largest_scale
@@ -95,8 +94,7 @@ def find_guarantee(
     last_only: bool,
 ) -> Findings:
     """Prove the bounds of these runs, unless they are ``known`` since they chose the settings."""
-    setup_of(history)._require_unchanged()
-    require_unedited(setup_of(history).problem)
+    require_as_it_ran(setup_of(history))
     # Runs that are repeated with other records then still name the experiment that was asked for.
     setup = replace(setup_of(history).as_it_ran(), experiment=experiment_of(history))
     history = replace(history, setup=setup)
@@ -287,8 +285,7 @@ def run_covered(given: Findings, how_to_skip: str) -> Findings | None:
     history, setup = given._making.given or given.history, given.history.setup
     if setup is None or (name := learning_rate_name(setup)) is None:
         return None
-    setup._require_unchanged()
-    require_unedited(setup.problem)
+    require_as_it_ran(setup)
     with suppress(Unmet, Unsupported, UsageError):
         share = share_of(given.history)
         bounds = tuned_bound(

@@ -11,18 +11,18 @@ from __future__ import annotations
 import math
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import NamedTuple, cast
+from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._job.experiment.runs import setup_of
+from verify_rates._job.experiment.runs import plan_of, setup_of
 from verify_rates._job.guarantees.assumptions import _compressors_of
 from verify_rates._job.guarantees.bounded_errors import COARSE_RECORDS, is_mean, record_spacing
 from verify_rates.problems.base import Family
 from verify_rates.solvers._engine.costs import ON_ARRAYS, Work
 from verify_rates.solvers._engine.engine_choice import expected_seconds
 from verify_rates.solvers._engine.history import History, Setup
-from verify_rates.solvers._engine.preparation import MAX_RECORDS, RECORDS_OF_A_MODEL, Delays, make_plan
+from verify_rates.solvers._engine.preparation import MAX_RECORDS, RECORDS_OF_A_MODEL
 from verify_rates.solvers._inputs.problem_kinds import first_problem, terms_in
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tensors import shapes_of
@@ -108,16 +108,12 @@ class RunCost:
         self._rates, self._shown, self._every = rates, shown, every
         self._engine = setup.options["engine"] if _is_compiled(like) else "numpy"
         self._is_double = like.settings["dtype"] == "float64"
-        self._plan = make_plan(
-            setup.method,
-            setup.problem,
-            setup.hyper,
+        self._plan = plan_of(
+            setup,
             steps=1,
-            compressor=setup.compressor,
-            topology=setup.topology,
             measures=sorted({rate.statement["measure"] for rate in rates} | ({shown} & setup.standard)),
-            sampled=cast("int | None", setup.options.get("sampled")),
-            delays=cast(Delays, setup.options.get("delays")),
+            sampled=setup.options.get("sampled"),
+            delays=setup.options.get("delays"),
         )
 
     def seconds(self, size: Size) -> float:

@@ -9,14 +9,13 @@ from dataclasses import dataclass, field, replace
 from typing import NamedTuple
 
 from verify_rates._job.experiment.record import Experiment
-from verify_rates._job.experiment.runs import as_it_ran
+from verify_rates._job.experiment.runs import as_it_ran, require_as_it_ran
 from verify_rates._job.pricing.number_formats import format_number
 from verify_rates._job.pricing.run_seconds import RunClock
 from verify_rates._job.tuning.tuned_runs import TunedRuns, TuningQuestion
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted, meanwhile, results_so_far, shown
 from verify_rates._work.process_pool import Pool
-from verify_rates.problems._edits import require_unedited
 
 with later():
     from verify_rates._job.tuning.one_experiment import tune_experiment
@@ -47,8 +46,7 @@ class Tunings:
         names = [name for name in self.questions if name not in self.finished]
         questions = [self.questions[name] for name in names]
         for question in questions:
-            question.setup._require_unchanged()
-            require_unedited(question.setup.problem)
+            require_as_it_ran(question.setup)
 
         stages = [f"tuning {self._title(name)}" for name in names]
         began, untold = time.monotonic(), []

@@ -9,7 +9,7 @@ from typing import cast
 
 from verify_rates._job.experiment.explained_times import Cause, Explanation, Explanations
 from verify_rates._job.experiment.record import with_own_values
-from verify_rates._job.experiment.runs import first_step, setup_of, store_of_setup
+from verify_rates._job.experiment.runs import first_step, require_as_it_ran, setup_of, store_of_setup
 from verify_rates._job.experiment.times import first_error, share_of
 from verify_rates._job.guarantees.explanation.causes import change_target, estimate_causes, list_changes
 from verify_rates._job.guarantees.explanation.met_constants import measure_constants
@@ -32,7 +32,6 @@ from verify_rates._support.progress import shown
 from verify_rates._support.threads import one_thread
 from verify_rates._work.process_pool import Pool
 from verify_rates.errors import Unsupported
-from verify_rates.problems._edits import require_unedited
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers._losses import ACCURACY
 from verify_rates.solvers._worker_weights import has_weights
@@ -80,8 +79,7 @@ def explain_setting(answer: Findings, in_table: Findings | None = None) -> Expla
     """Do the work of ``Guarantee.explain``."""
     bounded = in_table if in_table and in_table._has_bound else answer._leading
     setup, share = setup_of(bounded.history).as_it_ran(), share_of(bounded.history)
-    setup._require_unchanged()
-    require_unedited(setup.problem)
+    require_as_it_ran(setup)
     asked = with_own_values(answer.experiment)
     if math.isinf(proved_steps := bounded._proved_steps(share)):
         remedy = "" if asked.question.open_rate else " at the given learning rate; leave that out to have one chosen"

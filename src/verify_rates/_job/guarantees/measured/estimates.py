@@ -21,13 +21,14 @@ from typing import NamedTuple, cast
 
 import numpy as np
 
+from verify_rates._job.experiment.runs import plan_of
 from verify_rates._support.progress import doing
 from verify_rates.problems._gradient_accumulation import accumulated
 from verify_rates.problems.checks import SEGMENT, _normalised
 from verify_rates.solvers._engine.arrays import Run
 from verify_rates.solvers._engine.engine_choice import Float32
 from verify_rates.solvers._engine.history import History, Setup
-from verify_rates.solvers._engine.preparation import Delays, make_plan, require_room_for_rows
+from verify_rates.solvers._engine.preparation import require_room_for_rows
 from verify_rates.solvers._engine.tensor_operations import world_for
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.oracle import Compressor, Oracle
@@ -115,18 +116,8 @@ def _first_run(history: History, setup: Setup, steps: int) -> Run:
     settings = history.settings
     if "x" not in setup.method.kinds:
         raise setup.method.lacks("x")
-    plan = make_plan(
-        setup.method,
-        setup.problem,
-        setup.hyper,
-        steps,
-        setup.compressor,
-        setup.topology,
-        setup.x0,
-        every=steps,
-        sampled=settings.get("sampled"),
-        delays=cast(Delays, setup.options.get("delays")),
-    )
+    delays = setup.options.get("delays")
+    plan = plan_of(setup, steps, x0=setup.x0, every=steps, sampled=settings.get("sampled"), delays=delays)
     xp = np if settings["dtype"] == "float64" else Float32(np)
     plan = replace(plan, idle_round=0)  # the estimates read all workers' models, also within a round
     require_room_for_rows(plan, of_all=True)

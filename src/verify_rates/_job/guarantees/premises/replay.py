@@ -17,6 +17,7 @@ from typing import NamedTuple, cast
 
 import numpy as np
 
+from verify_rates._job.experiment.runs import plan_of
 from verify_rates._job.guarantees.assumptions import covering_sample
 from verify_rates._job.guarantees.premises.certificate import Premises
 from verify_rates._job.guarantees.premises.recording import FUNCTIONS, RecordingWorld, Sample
@@ -25,7 +26,6 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.arrays import ArrayState, ArrayWorld
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers._engine.plan import Plan
-from verify_rates.solvers._engine.preparation import make_plan
 from verify_rates.solvers._engine.staleness import TableOfRounds
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._worker_weights import weights_of
@@ -209,13 +209,9 @@ def _plan_of(setup: Setup) -> Plan:
     """The plan has the step as the runs take it, with its sampled means."""
     sampled, delays = covering_sample(setup), setup.options.get("delays")
     is_stale = "stale" in every_word(setup.method, setup.method.hypers(**setup.hyper))
-    plan = make_plan(
-        setup.method.as_written() if sampled else setup.method,  # the sampling wraps it
-        setup.problem,
-        setup.hyper,
+    plan = plan_of(
+        replace(setup, method=setup.method.as_written()) if sampled else setup,  # the sampling wraps it
         steps=PLANNED_STEPS,
-        compressor=setup.compressor,
-        topology=setup.topology,
         x0=setup.x0,
         sampled=sampled,
         delays=None if delays is None or (isinstance(delays, TableOfRounds) and not is_stale) else "any",

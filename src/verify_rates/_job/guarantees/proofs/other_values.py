@@ -13,7 +13,7 @@ from decimal import ROUND_FLOOR
 from typing import cast
 
 from verify_rates._job.guarantees.assumptions import DIGITS, _compressors_of
-from verify_rates._support.significant_digits import round_towards
+from verify_rates._support.significant_digits import round_to_digits, round_towards
 from verify_rates.errors import whole
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers._hyper.open_values import open_values, tied_value
@@ -52,9 +52,9 @@ def safer_values(setup: Setup, tunables: Mapping[str, Tunable], excess: float | 
         value = cast(float, setup.hyper[name])
         is_weight = one.low > 0 and one.high <= 1  # of what is new, as in m = (1 - eta) m + eta g
         if is_weight and not one.scales_step:
-            values[name] = _within(one, _one_digit(value / move))
+            values[name] = _within(one, round_to_digits(value / move, 1))
         elif _is_momentum(one) and excess and not one.scales_step:
-            values[name] = _within(one, round(1 - _one_digit((1 - value) / move), DIGITS))
+            values[name] = _within(one, round(1 - round_to_digits((1 - value) / move, 1), DIGITS))
     return _changes(setup, values)
 
 
@@ -76,10 +76,6 @@ def least_gradient_share(setup: Setup) -> float:
 
 def _is_momentum(tunable: Tunable) -> bool:
     return tunable.low == 0 and tunable.high < 1
-
-
-def _one_digit(value: float) -> float:
-    return float(f"{value:.1g}")
 
 
 def _within(tunable: Tunable, value: float) -> float:

@@ -12,12 +12,12 @@ from typing import cast
 
 import numpy as np
 
+from verify_rates._job.experiment.runs import require_as_it_ran
 from verify_rates._job.guarantees.assumptions import _compressors_of
 from verify_rates._job.guarantees.quadratics.expectation import FACTOR_AND_POWER
 from verify_rates._job.tuning.forecasts import get_model, make_forecast
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.problems._edits import require_unedited
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.theory._quadratic.prediction import Forecast
@@ -53,8 +53,7 @@ def predict(setup: Setup, measure: str, target: float, horizon: int) -> Predicti
         return None
     if problem.constants.x_star is None:
         return None
-    setup._require_unchanged()
-    require_unedited(problem)
+    require_as_it_ran(setup)
     gamma = cast(float, setup.hyper["gamma"])
     parts = {"compressor": setup.compressor, "topology": setup.topology, "sampled": setup.options.get("sampled")}
     try:
