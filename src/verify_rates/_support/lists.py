@@ -1,6 +1,10 @@
 """Lists and counts in sentences."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeVar
+
+Item = TypeVar("Item")
+Key = TypeVar("Key")
 
 
 def join_with_and(items: Iterable[object]) -> str:
@@ -34,3 +38,10 @@ def counted(number: int, noun: str) -> str:
     ('1 claim', '2 claims')
     """
     return f"1 {noun}" if number == 1 else f"{number} {noun}s"
+
+
+def grouped(items: Iterable[Item], key: Callable[[Item], Key]) -> dict[Key, list[Item]]:
+    groups: dict[Key, list[Item]] = {}
+    for item in items:
+        groups.setdefault(key(item), []).append(item)
+    return groups

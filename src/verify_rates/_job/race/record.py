@@ -15,6 +15,7 @@ from verify_rates._job.experiment.costs import Cost
 from verify_rates._job.experiment.question import LEARNING_RATES
 from verify_rates._job.race.position import Position
 from verify_rates._job.race.task import Task
+from verify_rates._support.lists import grouped
 from verify_rates.solvers._epochs import EPOCHS
 from verify_rates.solvers._losses import rises
 
@@ -337,10 +338,7 @@ def key_of(record: Record, quantities: Quantities) -> Key:
 
 def split(records: Iterable[Record], quantities: Quantities) -> dict[Key, list[Record]]:
     """Group the settings by their values of these quantities."""
-    groups: dict[Key, list[Record]] = {}
-    for record in records:
-        groups.setdefault(key_of(record, quantities), []).append(record)
-    return groups
+    return grouped(records, lambda record: key_of(record, quantities))
 
 
 def count_last_seeds(records: Iterable[Record]) -> list[int]:

@@ -13,7 +13,7 @@ from typing import TypeVar
 from verify_rates._job.experiment.caveats import Caveat, Kind
 from verify_rates._job.race.position import Place, short_name
 from verify_rates._job.race.record import Quantities, Record, split
-from verify_rates._support.lists import either, join_with_and
+from verify_rates._support.lists import either, grouped, join_with_and
 
 Remark = TypeVar("Remark")
 Naming = Callable[[Record, Quantities], str]
@@ -71,9 +71,7 @@ def merge_numbers(texts: Iterable[str]) -> dict[str, str]:
     >>> merge_numbers(["cut at 1,200 steps", "cut at 80 steps", "top-2 fails"])["cut at 80 steps"]
     'cut at 80 to 1,200 steps'
     """
-    kinds: dict[tuple[str, ...], list[str]] = {}
-    for text in dict.fromkeys(texts):
-        kinds.setdefault(tuple(NUMBER.split(text)[::2]), []).append(text)
+    kinds = grouped(dict.fromkeys(texts), lambda text: tuple(NUMBER.split(text)[::2]))
     merged: dict[str, str] = {}
     for words, own in kinds.items():
         columns = zip(*map(NUMBER.findall, own), strict=True)

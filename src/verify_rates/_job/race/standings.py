@@ -9,7 +9,7 @@ an accuracy.
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
@@ -17,6 +17,7 @@ from verify_rates._job.experiment.caveats import Kind
 from verify_rates._job.race.position import Place
 from verify_rates._job.race.record import Record
 from verify_rates._job.tuning.ranking import TIE, fastest, tied
+from verify_rates._support.lists import grouped
 from verify_rates.solvers._losses import as_error
 
 WITHOUT_NETWORK = ("rounds", "bits", "steps")
@@ -84,18 +85,11 @@ def unit_of_budget(records: Sequence[Record]) -> str:
 
 
 def group_by_case(records: Sequence[Record]) -> dict[Place, list[Record]]:
-    return _grouped(records, lambda record: record.setting.case)
+    return grouped(records, lambda record: record.setting.case)
 
 
 def group_by_place(records: Sequence[Record]) -> dict[Place, list[Record]]:
-    return _grouped(records, lambda record: record.setting.place)
-
-
-def _grouped(records: Sequence[Record], key: Callable[[Record], Place]) -> dict[Place, list[Record]]:
-    groups: dict[Place, list[Record]] = {}
-    for record in records:
-        groups.setdefault(key(record), []).append(record)
-    return groups
+    return grouped(records, lambda record: record.setting.place)
 
 
 def why_no_winner(race: Sequence[Record]) -> str:

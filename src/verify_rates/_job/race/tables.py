@@ -12,6 +12,7 @@ from verify_rates._job.experiment.times import describe_goal, name_error
 from verify_rates._job.race.position import short_name
 from verify_rates._job.race.record import KINDS, LAST_ITERATE, Checked, Record, Tuned, Values, has_only_given_rates
 from verify_rates._job.race.standings import WITHOUT_NETWORK
+from verify_rates._support.lists import grouped
 from verify_rates._support.screen import Table
 from verify_rates.theory._typeset.captions import format_value
 
@@ -20,9 +21,7 @@ def make_tables(records: Sequence[Record], *, has_proofs: bool) -> dict[str, Tab
     """Return a table for each quantity that is timed, by its title.  Mostly there is one."""
     is_tuned = any(record.was_tuned for record in records)
     has_proofs &= any(record.checked.has_proofs for record in records)  # an accuracy has none
-    groups: dict[str, list[Record]] = {}
-    for record in records:
-        groups.setdefault(_write_title(record, is_tuned=is_tuned), []).append(record)
+    groups = grouped(records, lambda record: _write_title(record, is_tuned=is_tuned))
     return {title: _make_table(group, is_tuned=is_tuned, has_proofs=has_proofs) for title, group in groups.items()}
 
 
@@ -50,9 +49,7 @@ def _make_table(records: Sequence[Record], *, is_tuned: bool, has_proofs: bool) 
     of_tuner = ["lr", "last iterate" if has_only_given_rates(records) else "tuned"] if is_tuned else []
     layout = _Layout(is_tuned, kinds)
 
-    blocks: dict[str, list[Record]] = {}
-    for record in records:
-        blocks.setdefault(record.setting.name_of_runs, []).append(record)
+    blocks = grouped(records, lambda record: record.setting.name_of_runs)
     rows = [row for block in blocks.values() for row in layout.rows(block)]
     return Table(["  setting", *of_tuner, *(["lr", *titles] if kinds else [])], rows)
 

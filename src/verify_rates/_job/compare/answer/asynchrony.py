@@ -14,15 +14,12 @@ from collections.abc import Iterator, Sequence
 
 from verify_rates._job.compare.answer.result import Arrived, Study
 from verify_rates._job.pricing.number_formats import format_number, format_range, format_two_digits
-from verify_rates._support.lists import join_with_and
+from verify_rates._support.lists import grouped, join_with_and
 
 
 def describe_asynchrony(studies: Sequence[Study]) -> Iterator[str]:
     """Yield the sentences on each asynchronous method, without their last full stop."""
-    by_title: dict[str, list[Study]] = {}
-    for study in studies:
-        if study.arrivals:
-            by_title.setdefault(study.title, []).append(study)
+    by_title = grouped((study for study in studies if study.arrivals), lambda study: study.title)
     for title, own_studies in by_title.items():
         yield _describe_rounds(title, [updates for study in own_studies for updates in study.arrivals])
         yield from _describe_weights(title, own_studies)

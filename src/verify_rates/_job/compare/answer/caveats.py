@@ -19,7 +19,7 @@ from verify_rates._job.experiment.caveats import LEAD_BY_MOMENTUM, Caveat, Kind,
 from verify_rates._job.pricing.number_formats import UNCOMPRESSED
 from verify_rates._job.race.record import Record
 from verify_rates._job.race.standings import Rank, find_standings, list_leaders_by_momentum
-from verify_rates._support.lists import join_with_and
+from verify_rates._support.lists import grouped, join_with_and
 
 ON_SPLITS = {
     "label": Caveat(
@@ -34,9 +34,7 @@ LEADING = (Rank.FIRST, Rank.TIED, Rank.UNDECIDED)
 
 def with_caveats(entries: Sequence[Entry], baselines: Sequence[Entry]) -> list[Entry]:
     """Return the entries with their own caveats, and with those of their problem's baselines."""
-    by_problem: dict[str, list[Entry]] = {}
-    for entry in (*entries, *baselines):
-        by_problem.setdefault(entry.study.problem, []).append(entry)
+    by_problem = grouped([*entries, *baselines], lambda entry: entry.study.problem)
     names = {entry.record.task.problem for entry in entries}
     shared = {problem: list(_find_in_problem(own, names)) for problem, own in by_problem.items()}
     entries = [_with(entry, shared[entry.study.problem]) for entry in entries]  # a doubt takes all ranks away

@@ -13,6 +13,7 @@ from verify_rates._job.race.cells import BOUNDS
 from verify_rates._job.race.position import short_name
 from verify_rates._job.race.record import NEVER, Record
 from verify_rates._job.race.remarks import as_sentence, name_some
+from verify_rates._support.lists import grouped
 from verify_rates.theory._symbolic.vectors.hints import Hint
 
 FAR_APART = 10  # proved over tuned steps
@@ -112,9 +113,7 @@ def _count_passes(answers: Sweep[Findings], records: Sequence[Record]) -> str:
 
 
 def _list_exceptions(records: Sequence[Record]) -> Iterator[str]:
-    by_state: dict[str, list[Record]] = {}
-    for record in records:
-        by_state.setdefault(_describe_state(record, is_counted=is_all_too_short(records)), []).append(record)
+    by_state = grouped(records, lambda record: _describe_state(record, is_counted=is_all_too_short(records)))
     for state, own in by_state.items():
         if state:
             yield f"{state} for {subject}" if (subject := name_some(own, records)) else state
