@@ -210,7 +210,8 @@ def _plan_of(setup: Setup) -> Plan:
     sampled, delays = covering_sample(setup), setup.options.get("delays")
     is_stale = "stale" in every_word(setup.method, setup.method.hypers(**setup.hyper))
     plan = plan_of(
-        replace(setup, method=setup.method.as_written()) if sampled else setup,  # the sampling wraps it
+        setup,
+        method=setup.method.as_written() if sampled else setup.method,  # the sampling wraps it
         steps=PLANNED_STEPS,
         x0=setup.x0,
         sampled=sampled,
