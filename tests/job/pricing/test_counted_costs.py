@@ -5,6 +5,7 @@ from dataclasses import replace
 from fractions import Fraction
 
 import pytest
+from shipped import shipped
 
 import verify_rates as vr
 from verify_rates._browse.applicability import sample_hyper
@@ -15,7 +16,7 @@ from verify_rates._job.pricing.messages import Messages
 from verify_rates._job.pricing.run_seconds import RunClock
 from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers.compressors.common import QSGD, TopK
-from verify_rates.solvers.method import get_method, methods
+from verify_rates.solvers.method import get_method
 from verify_rates.solvers.topologies.fixed_graphs import Topology
 from verify_rates.theory._time_complexity import step_price
 from verify_rates.theory._time_complexity.communication_rounds import RoundCount
@@ -180,7 +181,7 @@ FORMS = {
 
 @pytest.mark.slow
 @pytest.mark.exhaustive(in_ci=["dd_ef_sgd", "co2", "choco_sgd", "marina", "one_bit_adam", "loscar", "ef21_pp"])
-@pytest.mark.parametrize("name", methods())
+@pytest.mark.parametrize("name", shipped())
 def test_no_method_of_the_catalogue_is_accused(name):
     method = get_method(name)
     hyper = sample_hyper(method.hyper)._asdict()
