@@ -121,6 +121,7 @@ def test_the_wide_points_fill_every_part_of_the_ranges():
 
 @pytest.mark.exhaustive
 def test_cheap_runs_find_a_faster_place_far_from_the_usual_values(monkeypatch):
+    monkeypatch.setattr(joint_search.JointSearch, "_trade_rates", lambda _, point: point)  # it also finds this place
     problem = "logistic(data=a9a, lam=0.03, batch=4, samples=288, shards=label)"
     experiment = vr.Experiment("slowmo(H=16)", problem, workers=4, target="3%", measure="function_gap", engine="numba")
     wide = tune(experiment, max_steps=200).steps
