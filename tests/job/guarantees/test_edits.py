@@ -275,7 +275,7 @@ def test_data_may_change_only_before_their_first_use(kind, name):
     vars(problem)[name] *= 1.5
     runs = vr.simulate("gd(lr=0.1)", problem, steps=2)
     vars(problem)[name] *= 1.5
-    for work in (lambda: vr.guarantee(runs), lambda: vr.simulate("gd(lr=0.1)", problem, steps=2)):
+    for work in (lambda: vr.guarantee(runs), runs.assumptions, lambda: vr.simulate("gd(lr=0.1)", problem, steps=2)):
         with pytest.raises(vr.UsageError, match=f"the problem's {name} was changed"):
             work()
 

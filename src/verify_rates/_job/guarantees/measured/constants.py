@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Unpack
 import numpy as np
 import sympy as sp
 
+from verify_rates._job.experiment.runs import require_as_it_ran
 from verify_rates._job.guarantees.assumptions import _compressors_of
 from verify_rates._job.guarantees.measured.estimates import DRAWS, Estimate, along, fixed_batches
 from verify_rates._job.guarantees.measured.laws import Sizes, law_for, of_sample
@@ -98,7 +99,7 @@ def measured_assumptions(history: History, points: int, seconds: float) -> Measu
     if history.setup is None:
         raise UsageError("measured assumptions need a history that vr.simulate has made in this process.")
     setup = history.setup.as_it_ran()
-    setup._require_unchanged()
+    require_as_it_ran(setup)
     if has_terms(setup.problem):
         raise Unsupported("measured assumptions of a sum: its terms have classes of their own; see vr.guarantee")
     require_equal_workers(setup.problem, "measured assumptions")
