@@ -89,10 +89,14 @@ def test_sums_of_many_pieces(n):
     assert all(map(first.equal, others))
 
 
+MILD_OUTER = {"diloco": {"alpha": 0.3, "beta": 0}, "decoupled_diloco": {"alpha": 0.3, "beta": 0.5}}  # for a delay
+
+
 def move(method, rank, *legs, sizes=1.0, **changes):
     """How far the weights move.  Each leg has a format and its steps, and resumes from the one before."""
     method = shipped()[method] if isinstance(method, str) else method
     hyper, parts = question(method, **{"gamma": SMALL_RATE, "compressed": 0} | changes)
+    hyper |= MILD_OUTER.get(method.name, {})
     state = None
     for dtype, steps in legs:
         x = START.clone().requires_grad_()
