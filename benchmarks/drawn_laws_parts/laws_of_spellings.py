@@ -19,7 +19,7 @@ from drawn_laws_parts.calls import (
 from drawn_laws_parts.clients import D, N, in_order, recording, table, trace
 from drawn_laws_parts.options import BASE, DETAILS, ONLY_WITH, OPTIONS, WHO
 from drawn_laws_parts.own_steps import OWN_TWINS, SENT_WHOLE, TWINS
-from drawn_laws_parts.relations import assume, is_random, pace, same_pace, same_runs, slack, some, told
+from drawn_laws_parts.relations import assume, is_random, long_pace, pace, same_pace, same_runs, slack, some, told
 
 import verify_rates as vr
 
@@ -115,4 +115,5 @@ def continuity(case):
         with told(label):
             if not is_random(case) and not is_random(other) and not words(case, WHO):  # no ties among the arrivals
                 same_runs(case, other, 0.05)
-            same_pace(pace(case), pace(other), slack(case))
+            of_a_step = long_pace if label == "a constant trace" else pace
+            same_pace(of_a_step(case), of_a_step(other), slack(case))

@@ -204,7 +204,7 @@ def utilisation(
         return _busy_from(fragment, Compression.NONE, True, least_batches) or shortest.batches
 
     way, fragments = with_whole_round(shortest, least_batches, delay_of) if shortest.overlaps else (shortest, 1)
-    plain = Way(network.bits, False, 1)
+    plain = Way(network.in_training.bits, False, 1)
     changes = dict.fromkeys([plain, replace(plain, batches=way.batches), replace(way, overlaps=False), way])
     seconds = {one: _seconds(*messages[f"{one.bits} bits"], one.overlaps, one.batches) for one in changes}
     stages = tuple(Stage(one, min(1.0, network.compute / step)) for one, step in seconds.items())
@@ -216,9 +216,10 @@ def utilisation(
 
 
 def _messages(network: Network) -> dict[str, Carried]:
-    """The model's own numbers, shorter ones, and top-k."""
-    shorter = [one for one in ROUNDED if (one.bits or 0) < network.bits]
-    messages = {f"{network.bits} bits": (network, Compression.NONE)}
+    """The model's own numbers, the shorter ones that its collective can carry, and top-k."""
+    carried = [one for one in ROUNDED if one.bits and wire_bits(one.bits, network.collective) == one.bits]
+    shorter = [one for one in carried if (one.bits or 0) < network.bits]
+    messages = {f"{wire_bits(network.bits, network.collective)} bits": (network, Compression.NONE)}
     if network.bits > HALF:
         messages[f"{HALF} bits"] = network.in_bits(HALF), Compression.NONE
     return messages | {str(one): (network, one) for one in (*shorter, Compression.TOP_K)}

@@ -39,6 +39,7 @@ from verify_rates.theory._timeline.random_pace import RandomTimes
 from verify_rates.theory._timeline.symbolic_round import BASE, LetteredRound, lettered_round
 from verify_rates.theory._timeline.symbolic_timeline import SHARE, TimeLineInLetters, entries_of, in_letters
 from verify_rates.theory._timeline.tasks.periods import constants, words_used
+from verify_rates.theory._timeline.tasks.rounds import periodic_tasks
 from verify_rates.theory._timeline.transports import DIRECT, TRANSPORTS
 from verify_rates.theory._timeline.warm_up import seconds_by_step, warm_up_of
 
@@ -143,7 +144,7 @@ class Network:
 
         ``settings`` has hyper-parameters, of which H and tau may be arrays.  With ``delta``, a message is top-k with
         that share of the entries, and with ``omega`` it is rand-k.  At the share 1 it is a whole vector.
-        If the graph is drawn anew in each step, it is the mean over the graphs, each at the pace of its slowest worker.
+        If the graph is drawn anew in each step, it is the mean over the graphs, and all wait for the slowest worker.
         """
         method = get_method(method)
         hyper = {name: settings[name] for name in method.hyper._fields if name in settings and name != "gamma"}
@@ -288,7 +289,9 @@ class _Paced:
             of_each = np.vectorize(lambda **own: self._with_own_coins({**hyper, **own}), [float])
             return of_each(**counts) if counts else by_table
         question = self.question(usual)
-        rounds = [(chance, self.round(one, tuple(counts))) for chance, one in _for_each_graph(question)]
+        graphs = _for_each_graph(question)
+        is_read = len(graphs) == 1 or not _graphs_make_up(question)
+        rounds = [(chance, self.round(one, tuple(counts)) if is_read else None) for chance, one in graphs]
         known = [(chance, round) for chance, round in rounds if round]
         has_letters = len(known) == len(rounds)
         pace = self.random.seconds_per_step if self.random else LetteredRound.seconds_per_step
@@ -321,7 +324,8 @@ class _Paced:
             return seconds
         if self.random:
             raise Unsupported(f"random compute times for {self.method.name}: its rounds do not repeat; give one time")
-        if "chance" in words_used(self.method, constants(self.method, hyper)):
+        has_coins = "chance" in words_used(self.method, constants(self.method, hyper))
+        if has_coins or ("topology" in self.given and len(_for_each_graph(self.question(hyper))) > 1):
             return float(expected_time(self.method, hyper, **self.given).seconds_per_step)
         return timeline(self.method, hyper, steps=1, **self.given).seconds_per_step
 
@@ -335,6 +339,17 @@ class _Paced:
             except Unsupported:
                 self.rounds[key] = None
         return self.rounds[key]
+
+
+def _graphs_make_up(question: Question) -> bool:
+    """Whether gossips overlap, and a cheap graph may make up for a dear one.  The mean of their paces is then wrong."""
+    matchings = {len({one.round for one in sent}) for _, sent in question.workers.carriers["gossip"]}
+    if len(matchings) == len(set(question.costs.compute)) == 1 and not question.costs.links:
+        return False
+    if not {"delay", "chance"}.isdisjoint(question.words):
+        return True
+    steps = [task.step for task in periodic_tasks(question.method, question.hyper) if task.word == "gossip"]
+    return len(set(steps)) < len(steps)
 
 
 def _for_each_graph(question: Question) -> list[tuple[float, Question]]:

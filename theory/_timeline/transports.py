@@ -73,7 +73,11 @@ class Transport(NamedTuple):
 
     def _heads(self, load: Load, among: int) -> Fraction:
         """The chance that one of so many workers has the load to send."""
-        if self.name != DIRECT or load.chance == 1 or self.coin == 1:
+        return Fraction(1) if load.chance == 1 else self.any_heads(among)
+
+    def any_heads(self, among: int) -> Fraction:
+        """The same for a load that follows the coins."""
+        if self.name != DIRECT or self.coin == 1:
             return Fraction(1)
         return Fraction(f"{-math.expm1(among * math.log1p(-self.coin)):.6g}")  # it stands in formulas
 

@@ -14,11 +14,13 @@ from screen import assert_fits_a_screen, assert_fits_the_columns
 import verify_rates as vr
 from verify_rates._job.guarantees.job import Job
 from verify_rates._job.plan.decision import Decision
+from verify_rates._job.plan.race import list_ways
 from verify_rates.cli import main
 from verify_rates.cli._commands.runs import guarantee
 from verify_rates.theory._notation.units import ModelSize
 from verify_rates.theory._planning.layout import duration
 from verify_rates.theory._planning.next_step import FORMATS
+from verify_rates.theory._planning.step_times import Network
 
 pytestmark = pytest.mark.slow
 
@@ -185,3 +187,14 @@ def test_the_printed_race_has_the_plans_links_and_the_pace_of_its_advice(tmp_pat
     waiting = next(one.experiment for one in settings if one.experiment.question.method.name == "diloco")
     assert advised.hyper["tau"] and not waiting.hyper.get("tau") and "H=" in settings[0].name
     assert vr.timeline(advised).seconds_per_step == pytest.approx(1) and advised.network["size"].endswith("int8")
+
+
+@pytest.mark.parametrize(("collective", "least"), [("direct", 8), ("gloo", 16)])
+def test_a_plan_has_only_the_formats_that_training_sends(collective, least):
+    given = NETWORK | {"collective": collective, "size": "350M:fp32"}
+    table = vr.plan(**given).utilisation
+    rows = {one.message: one.shares for one in table.exchanges if not one.overlaps}
+    assert ("8 bits" in rows) == (least == 8)
+    line = vr.timeline("local_sgd", {"H": 4}, **given | {"size": "350M:int8"})
+    assert rows[f"{least} bits"][table.lengths.index(4)] == pytest.approx(given["compute"] / line.seconds_per_step)
+    assert f"Local SGD (H=4, {least} bits)" in list_ways(Network(**given), [4], [0], 0)

@@ -1,10 +1,13 @@
 """Equal workers that toss their own coins: a round costs what those cost whose coins show heads."""
 
+import itertools
+
 import numpy as np
 import pytest
 
 import verify_rates as vr
 from verify_rates._job.pricing.run_seconds import seconds_of
+from verify_rates.theory._measurements.traces import constant
 from verify_rates.theory._time_complexity.step_price import Network
 
 pytestmark = pytest.mark.slow
@@ -61,6 +64,49 @@ def test_in_a_real_exchange_every_rank_takes_part(compute):
     line = vr.timeline("fedavg", {"p": P, "H": 4}, **NETWORK | {"compute": compute, "collective": "direct"})
     sending = 2 * (N - 1) / N * TRANSFER * (1 - (1 - P) ** N)
     assert line.seconds_per_round == pytest.approx(4 * COMPUTE + sending + 2 * LATENCY)
+
+
+DIRECT = {
+    "all-reduce": ("fedavg", {"p": P, "H": 2}, {"n": 4}),
+    "pair": ("fedavg", {"p": P, "H": 2}, {"n": 2}),
+    "gather": ("ef21_pp", {"p": P}, {"n": 4, "compressor": "topk:250000"}),
+}
+
+
+@pytest.mark.parametrize(("method", "hyper", "changed"), DIRECT.values(), ids=DIRECT)
+def test_direct_sends_no_zeros_on_equal_links_or_a_constant_trace(method, hyper, changed):
+    given = NETWORK | changed | {"collective": "direct"}
+    expected = pytest.approx(vr.timeline(method, hyper, **given).seconds_per_step)
+    table = given | {"latency": (LATENCY * (1 - np.eye(given["n"]))).tolist()}
+    assert vr.timeline(method, hyper, **table).seconds_per_step == expected
+    assert Network(**table).seconds_per_step(method, hyper) == expected
+    trace = constant(given.pop("bandwidth"), given.pop("latency"))
+    assert vr.run_along(method, hyper, trace, steps=4, **given).seconds_per_step == expected
+
+
+@pytest.mark.parametrize(("method", "hyper", "changed"), DIRECT.values(), ids=DIRECT)
+def test_direct_waits_for_a_slow_link_only_if_it_carries_something(method, hyper, changed):
+    n, gathers = changed["n"], method == "ef21_pp"
+    bandwidth = np.full((n, n), 1e9)
+    bandwidth[0, 1] = 5e7
+    phases, bits = (1, 250_000 * (32 + 22)) if gathers else (1, 8e7) if n == 2 else (2, 8e7 / n)
+
+    def exchange(senders):
+        sending, receiving, ready = np.zeros((3, n))
+        for has_data in [senders, [any(senders)] * n][:phases]:
+            there = ready.copy()
+            for shift, i in itertools.product(range(1, n), range(n)):
+                j = (i + shift) % n
+                end = max(ready[i], sending[i], receiving[j]) + has_data[i] * bits / bandwidth[i, j]
+                sending[i] = receiving[j] = end
+                there[j] = max(there[j], end + LATENCY)
+            ready = there
+        return ready.max()
+
+    tosses = itertools.product((0, 1), repeat=n)
+    expected = hyper.get("H", 1) * COMPUTE + sum(P ** sum(t) * (1 - P) ** (n - sum(t)) * exchange(t) for t in tosses)
+    line = vr.timeline(method, hyper, **NETWORK | changed | {"collective": "direct", "bandwidth": bandwidth.tolist()})
+    assert line.seconds_per_round == pytest.approx(expected, rel=SIMULATED)
 
 
 def test_a_list_of_equal_times_draws_the_same_sample_as_one_time():
