@@ -81,12 +81,12 @@ EXPERIMENT = PaperExperiment(
     setting=(
         "Four workers hold different digits. We know the paper's experiments only from memory, so all values are "
         "ours. The share of top-k is tuned, while the threshold is fixed at each point of the figure. A step of "
-        "EC-LSVRG is charged three batches: two for its pair of gradients, and one for the occasional full gradient. "
+        "EC-LSVRG is charged two batches for its pair of gradients, and a full gradient when a reference point moves. "
         "The bound is drawn for a target of 10 %, since a run on the hard function to 1 % would take too long."
     ),
     hindsight="We chose the threshold 0.15 after runs had shown that it saves traffic, while 0.01 saves none.",
-    finding="The threshold saves most of the traffic of SGD. It is a little slower than top-k where the two send about "
-    "equally much, and much slower at a lower threshold. A higher one can be a little faster by sending less than one "
+    finding="The threshold saves most of the traffic of SGD. It ties with top-k where the two send about "
+    "equally much, and is much slower at a lower threshold. A higher one can be faster by sending less than one "
     "entry a step, which top-k cannot do. At its best batch, the baseline wins by not compressing at all. The paper's "
     "second effect does appear: variance reduction allows a longer step, and its gain grows as the accuracy tightens.",
     our_bound=Contender(
