@@ -121,7 +121,7 @@ class Comparison(text.Sweep, Plain, Packed):
         "cell", and its studies have a point for each cell, row by row.
     rivals : the studies of a map's simple rivals, such as SGD with momentum.
     by_rule : on a map of DeCo-SGD's step, a study for each problem at the delay and the ratio of DeCo's rule.
-    advice : the lines that end the answer, with the winner's call of :func:`verify_rates.torch_optimizer`.  There are
+    advice : the last lines of the details, with the winner's call of :func:`verify_rates.torch_optimizer`.  There are
         none if a warning puts the runs in doubt.
     """
 
