@@ -80,6 +80,9 @@ def test_a_run_pays_for_its_steps_whatever_its_parameters_are_called(name):
         return  # its costs follow the run
     if entry.is_asynchronous:
         return  # its first rounds are slower than its pace; test_compare_asynchronous.py times them
+    if name == "powersgd":  # the runs' 8 entries are one column, whose factors have 9; the timed model sends that share
+        assert trace.sent[-1] / trace.steps[-1] == pytest.approx(9 / 8 * 64e6)
+        return
     hyper = entry.fixed | point.tuned_settings
     compressor = messages and messages.for_time_line(2_000_000, hyper.pop("delta", 1))
     sending = {"n": 4, "compressor": compressor, "topology": "ring" if "gossip" in entry.operations else None}

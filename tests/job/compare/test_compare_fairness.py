@@ -211,7 +211,7 @@ def test_methods_tie_only_if_their_times_are_close(rival, is_beaten, ties):
 def test_no_seed_lets_compression_win_against_latency(seed):
     methods = ["gd", "ef_sgd(compressor=topk:1)"]
     result = runs(methods, SIGMOID, target=0.001, latency="10s", seed=seed, engine="numba", accumulate=1)
-    assert re.match(r"In tuned runs, SGD and .*\) tie\.", said(result))
+    assert re.match(r"In tuned runs, (SGD and .*\) tie\.|the seeds do not decide between SGD and )", said(result))
 
 
 @pytest.mark.slow

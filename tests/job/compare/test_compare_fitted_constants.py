@@ -122,12 +122,12 @@ def test_the_proved_time_of_sgd_on_the_nonconvex_task_is_near_the_forced_one():
     asked |= {"target": 0.001, "workers": 4}  # the noise decides, and 32 batches are no full pass
     result = vr.compare("gd", accumulate="1,2,4,8,16,32", **asked)
     (noisy,) = result.to_frame().itertuples()
-    assert noisy.forced <= noisy.bound < 1.5 * noisy.forced
+    assert noisy.forced_seconds <= noisy.proved_seconds < 1.5 * noisy.forced_seconds
     assert FITTED in " ".join(str(result.details()).split())
 
     # One pass over all samples removes the term of the noise, which is the one that the hard functions attain.
     (exact,) = vr.compare("gd", **asked).to_frame().itertuples()
-    assert exact.forced <= exact.bound < noisy.bound / 10
+    assert exact.forced_seconds <= exact.proved_seconds < noisy.proved_seconds / 10
 
 
 def test_a_network_takes_the_better_bound_of_another_one(monkeypatch):
