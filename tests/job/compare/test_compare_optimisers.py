@@ -1,6 +1,7 @@
 """``compare`` takes every paper's optimiser as the paper runs it, and uses what ``rate`` can prove."""
 
 import math
+import re
 from typing import NamedTuple
 
 import numpy as np
@@ -157,7 +158,7 @@ def test_sampled_workers_get_their_stored_theorem(method):
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(
     ("step", "says"),
-    [(sign_descent, "the mean l1 norm of the gradient is 50 %"), (clipped_descent, "with its clipped copy")],
+    [(sign_descent, "the mean l1 norm of the gradient is"), (clipped_descent, "with its clipped copy")],
 )
 @pytest.mark.parametrize(
     ("seconds", "basis"), [(0, Basis.RATE), pytest.param(30, Basis.THEOREM, marks=pytest.mark.exhaustive)]
@@ -167,6 +168,8 @@ def test_signs_and_clipping_are_bounded_in_the_measure_that_suits_them(step, say
     study, _ = study_of(method, problem=NONCONVEX, target=0.25, prove=True, formula_seconds=seconds)
     point = study.points[0]
     assert study.basis is basis and says in study.bound_accuracy
+    if step is sign_descent:  # a theorem converts the share of the square, and `guarantee`'s search keeps it
+        assert ("is 50 %" if basis is Basis.THEOREM else "is 25 %") in study.bound_accuracy
     assert not study.objections and point.data <= point.bound < math.inf
 
 
@@ -213,5 +216,6 @@ def test_a_floor_that_stays_is_named_without_tuning(monkeypatch):
     monkeypatch.setattr(run_rate, "rate", recorded)
     options = {"problem": "sigmoid(n=4, samples=80, lam=0.01, batch=4)", "delta": 0.5, "formula_seconds": 0}
     study, text = study_of("dgc_residual(beta=0.5)", prove=True, **options)
-    assert study.points[0].bound == math.inf and study.least_promised > 0.001
-    assert "at best it promises" in text and not any(targets) and len(targets) < 5
+    floor, target = re.search(r"lowest floor .*? is (\S+), and 10 % .*? is (\S+)\. ", text).groups()
+    assert math.isnan(study.points[0].bound) and float(floor) > float(target)
+    assert not any(targets) and len(targets) <= 5

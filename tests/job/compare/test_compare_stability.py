@@ -47,5 +47,9 @@ def test_co2_is_ranked_at_a_stable_outer_step():
     result = vr.compare(methods, over={"tau": [0, 1]}, problem="quadratic(d=4, mu=0.05)", rivals=False, **QUICK)
     tuned, fixed = np.reshape(result.to_frame()["tuned_seconds"], (2, 2))
     assert tuned[0] == fixed[0] and tuned[1] < 0.7 * fixed[1]
-    assert result.studies[0].points[1].tuned_settings["alpha"] + 0.5 < 1
+    late = result.studies[0].points[1]
+    hyper = {"H": 8, "tau": 1, "gamma": late.tuned_gamma, "alpha": late.tuned_settings["alpha"]}
+    long_run = vr.simulate("co2", "quadratic(d=4, mu=0.05)", hyper, steps=20_000, measures=["distance"], engine="numpy")
+    (errors,) = long_run.values["distance"]
+    assert errors[-1] < 1e-6 * errors[0]
     assert "alpha" not in result.studies[0].defaults and "alpha of CO2" in " ".join(result.details().split())
