@@ -202,3 +202,13 @@ def test_no_bound_of_the_former_search_has_risen(method, problem, target, releas
     bounded = find_bound(entrant, [entrant.mildest])
     bound, _ = best_on(plan.links[1], bounded, WorstCase(bounded))
     assert bound.promise.steps <= released_steps
+
+
+@pytest.mark.exhaustive
+def test_a_delay_beyond_the_search_falls_back_on_whole_messages():
+    """The theorem chooses delta = 1/32 and tau = 32.  The seconds are those of 2.0.0."""
+    problem = "logistic(data=digits_squares, lam=0.0002, batch=8, shards=label)"
+    asked = {"compute": "200ms", "latency": "5s", "bandwidth": "500Mbit/s", "workers": 4, "accumulate": 1, "seeds": 3}
+    result = vr.compare("dd_ef_sgd", problem=problem, measure="distance", target=0.01, formula_seconds=0, **asked)
+    (row,) = result.to_frame().itertuples()
+    assert row.forced_seconds <= row.proved_seconds <= 39_650

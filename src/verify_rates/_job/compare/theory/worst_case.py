@@ -1,7 +1,7 @@
 """The worst case of one method on a class of problems, as a band of seconds with two edges.
 
-The upper edge (``find_upper_edge``) is the time that ``guarantee`` proves at one of two choices: that of the runs, and
-that with the method's ideas turned off.  A theorem on the runs' error chooses in their place, since a bound mostly
+The upper edge (``find_upper_edge``) is the time that ``guarantee`` proves at one of a few choices: that of the runs, and
+those with the method's ideas turned off.  A theorem on the runs' error chooses in their place, since a bound mostly
 needs larger batches.  Its own time stays if that is shorter, and a claim always keeps its own.
 If a test of the premises fails, the method has no bound on any network.
 
@@ -27,6 +27,7 @@ from verify_rates._job.guarantees.tuned_bound import REFUSALS
 from verify_rates._job.pricing.axes import Link
 from verify_rates._job.pricing.settings import (
     BATCHES,
+    DELTA,
     Choice,
     Settings,
     batches_of,
@@ -115,13 +116,18 @@ class WorstCase:
         return bound
 
     def _prove_near(self, space: SearchSpace, choice: Choice) -> Bound:
-        """Return the better of two bounds: at this choice, and at that with the method's own ideas turned off."""
+        """Return the best bound: at this choice, without compression, or with all the method's ideas turned off."""
         # Only a setting that can be turned off has `when_off`: H = 1, tau = 0 or delta = 1.  The batch stays.
         mild = self._prove(choice | {one.name: space.mildest[one.name] for one in space.settings if one.when_off})
         if math.isfinite(mild.promise.floor):  # it stays above the accuracy, and a harsher choice is no lower
             self.floors.append(mild.promise.floor)
             return mild
         best = min(self._prove(choice), mild, key=partial(_seconds, space))
+        if self._bounded.formula and len(space.values.get(DELTA, ())) > 1:
+            # Short messages call for a long delay, whose proof may be out of reach.  Whole ones need a shorter delay.
+            whole = self._minimise_formula(space.link, space.restrict({DELTA: space.mildest[DELTA]}).values).choice
+            if _seconds(space, mild._replace(choice=whole)) < _seconds(space, best):  # it needs no fewer steps
+                best = min(best, self._prove(whole), key=partial(_seconds, space))
         # A theorem overrates the noise, so the batch that it has chosen may be too large.
         counts = space.values.get(BATCHES, []) if self._bounded.formula else []
         for count in reversed([count for count in counts if count < batches_of(best.choice)]):
