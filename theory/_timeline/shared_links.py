@@ -166,15 +166,17 @@ def _played(tasks: Sequence[Task], costs: Costs, rounds: int, per_round: int) ->
     Later ones would share the link with rounds that are not simulated.
     """
     made: list[Transfer] = []
-    places: dict[tuple[str, int], int] = {}
+    places = {stream: place for place, stream in enumerate(dict.fromkeys(task.stream for task in tasks))}
+    gossiping = {task.stream for task in tasks if task.word == "gossip"}
     for r in range(rounds):
         for task in tasks:
-            place = places.setdefault(task.stream, len(places))
+            place = places[task.stream]
+            held = {task.stream, *gossiping} if task.word == "mean" else {task.stream}  # an average needs all links
             after = tuple((r - ago) * len(tasks) + j for j, ago in sorted(task.after) if r >= ago)
             pair = (
                 (len(made), -1) if task.load else (place, place)
             )  # compute streams are queues; every transfer is a pair of its own
-            made.append(Transfer(*pair, Fraction(1), r, after, (("link", place), ("into", place)), 0))
+            made.append(Transfer(*pair, Fraction(1), r, after, tuple(sorted(held)), 0))
     cost = [costs(t.word, t.stream, t.load, t.copies) for t in tasks] * rounds
     played = play_fair(made, [c.occupies for c in cost], [c.later for c in cost])
     steps = [r * per_round + t.step for r in range(rounds) for t in tasks]

@@ -84,6 +84,15 @@ def test_an_average_holds_the_link_of_the_busiest_worker_too(topology, uploads):
     assert find_fault(runs) == ""
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(("topology", "neighbours"), [("path", 2), ("ring", 2), ("star", 3)])
+def test_a_fair_link_of_the_busiest_worker_carries_the_average_too(topology, neighbours):
+    """Each message takes a second, and that link is never idle."""
+    network = {"compute": 0.01, "latency": 0, "bandwidth": 8, "size": 1, "link": "fair"}
+    line = vr.timeline(gossip_beside_a_late_mean, n=4, topology=topology, **network)
+    assert line.seconds_per_step == pytest.approx(neighbours + 1, abs=0.01)
+
+
 def test_a_run_on_a_trace_waits_once_for_its_last_message():
     """SAEF averages the residuals before a gradient, and sends them while the last message is still under way."""
     pace = clock_of_runs(runs_of("saef_one_way", {"P": 1}, compressor="identity")).seconds_after(1)

@@ -69,14 +69,14 @@ Side = tuple[str, int]
 
 
 class Transfer(NamedTuple):
-    """A move with its dependencies.  It waits for the arrival of ``after``, and holds the two ``sides``."""
+    """A move with its dependencies.  It waits for the arrival of ``after``, and holds the ``sides``."""
 
     source: int
     target: int
     share: Fraction  # of the size that was asked for
     round: int
     after: tuple[int, ...]
-    sides: tuple[Side, Side]
+    sides: tuple[Side, ...]
     level: int
     summands: int = 1  # workers whose data are added up in what it carries
 
