@@ -53,6 +53,8 @@ def with_remarks(data, remarks):
     for study in data.get("baselines") or (data.get("over_bandwidth") or data)["studies"]:
         study["remarks"] = [*study.get("remarks", ()), *remarks]
         study.pop("doubts", None)  # as before version 1.6
+        if (facts := study.get("facts") or {}).get("goal"):  # from version 3.0 on, warnings are a field
+            facts["warnings"] = [*facts.get("warnings", ()), *remarks]
     return Comparison.from_dict(data)
 
 
