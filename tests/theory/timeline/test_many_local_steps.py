@@ -6,6 +6,7 @@ import pytest
 
 import verify_rates as vr
 from verify_rates.theory._timeline import line
+from verify_rates.theory._timeline.tasks.rounds import GraphWorld
 
 LINK = {"compute": "50ms", "latency": "1ms", "bandwidth": "1Gbit/s", "size": "4MB"}
 SLOW = LINK | {"latency": "40s"}
@@ -60,3 +61,13 @@ def also_every_thousand(s, w, h, t):
 def test_steps_that_send_are_not_stretched(method, network):
     with pytest.raises(vr.UsageError, match="the limit is 100000"):
         line.timeline(method, {"H": 10**6}, **network)
+
+
+def test_a_queue_that_moves_in_every_step_is_filled_in_one_round(monkeypatch):
+    """So the work grows with H alone, and not with H times tau."""
+    steps = []
+    step_of = GraphWorld.step_of
+    monkeypatch.setattr(GraphWorld, "step_of", lambda *given: steps.append(given[-1]) or step_of(*given))
+    timed = vr.timeline("streaming_diloco", {"H": 64, "tau": 30}, **LINK)
+    assert timed.seconds_per_step == pytest.approx(0.05)
+    assert 64 < max(steps) < 8 * 64

@@ -156,6 +156,8 @@ def periodic_tasks(method: Method, hyper: Any, workers: Workers = ALONE) -> list
     oldest = longest_stay(method, tau)
     world = GraphWorld(workers, oldest=oldest)
     s, before = world.start(method, hyper, {}), None
+    queues = [name for name, kind in method.kinds.items() if kind.is_queue and tau]
+    beginnings = {name: getattr(s, name)[0].ready for name in queues}
     most = MOST_PERIODS + 2 * oldest
     for period in range(most):
         world.period, world.tasks, world.fetched = period, [], set()
@@ -163,7 +165,9 @@ def periodic_tasks(method: Method, hyper: Any, workers: Workers = ALONE) -> list
         for t in range(steps):
             world.step = t
             s = world.step_of(method, s, hyper, period * steps + t)
-        if period < tau:  # the queue still holds what it started with
+        # A queue loses what it started with after tau rounds, or after tau steps if it moves in every step.
+        is_filled = queues and all(getattr(s, name)[0].ready is not beginnings[name] for name in queues)
+        if period < tau and not is_filled:
             continue
         now = world.signature(s), tuple(world.tasks)
         if now == before:
