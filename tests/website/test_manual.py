@@ -139,10 +139,13 @@ def shown_and_printed(page, folder):
 
 
 def first_places(answer):
-    """The row and the column of each marked time.  The times themselves vary with the processor."""
-    rows = [re.split(r"\s{2,}", line.strip()) for line in answer.splitlines() if re.match(r" +\S.*  \d", line)]
+    """The table, the row and the column of each marked time.  The times themselves vary with the processor."""
     return {
-        (y, x) for y, row in enumerate(rows) for x, cell in enumerate(row) if re.fullmatch(r"[\d.]+(?: s)?[*=?]", cell)
+        (number, y, x)
+        for number, table in enumerate(re.split(r"(?m)^(?=  tuned )", answer))  # a guide may leave out its last rows
+        for y, line in enumerate(table.splitlines())
+        for x, cell in enumerate(re.split(r"\s{2,}", line.strip()))
+        if re.fullmatch(r"[\d.]+(?: s)?[*=?]", cell)
     }
 
 
