@@ -1,5 +1,5 @@
 # Each target first installs what it needs into .venv.  docs/contributing.md explains the others.
-#   make install   the package alone; it needs Python 3.11 or newer
+#   make install   the package alone; it needs Python 3.14
 #   make demo      checks runs against their bounds, and draws them into build/
 #   make verify    checks the published claims
 #   make test      runs the quick tests
@@ -8,18 +8,16 @@ VENV := .venv
 BIN := $(VENV)/bin
 PIP := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 # uv is faster, and `make UV=` does without it.  It does not read pip's settings, so pip takes over if it fails.
-# PyTorch always takes pip: its settings may choose a build for the CPU, and uv would fetch GBs of CUDA.
 UV ?= $(shell command -v uv)
 install = $(if $(UV),"$(UV)" pip install --quiet --python $(BIN)/python --constraint constraints.txt $(1) ||) $(PIP) $(1)
-PYTHON ?= $(shell for p in python3.13 python3.12 python3.11 python3 python; do \
-	command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done)
+PYTHON ?= python$(shell cat .python-version)
 PROCESSES ?= 2
 # Each process takes a stretch of neighbouring tests, which share their costly fixtures.
 PYTEST = $(BIN)/python -m pytest -n $(PROCESSES) --dist worksteal --listed-skips --work-limits
 
 STEPS := theorems verdicts proofs comparisons complexities limits tables timings docs gallery figures notebooks reference stub
 
-.PHONY: install demo lean verify test test-all newest-python lint types imports $(STEPS) release-check site clean
+.PHONY: install demo lean verify test test-all lint types imports $(STEPS) release-check site clean
 
 install: $(VENV)/.installed
 	@echo "Installed. Next: source $(BIN)/activate && verify-rates --help"
@@ -45,17 +43,6 @@ test: $(VENV)/.installed-test
 # Every test, which takes hours.  ONLY narrows them, as in `make test-all ONLY=tests/proofs_check`.
 test-all: $(VENV)/.installed-dev lean
 	REQUIRE_LEAN=1 $(PYTEST) $(ONLY)
-
-# For CI: the main job, a copy and a pool on the newest Python that pyproject.toml lists, from conda-forge.
-NEWEST_PYTHON := 3.14
-NEWEST := $(VENV)/python$(NEWEST_PYTHON)
-newest-python: | $(NEWEST)/bin/python
-	$(MAKE) VENV=$(NEWEST) $(NEWEST)/.installed
-	$(NEWEST)/bin/python -m pytest tests/package/test_main_job_on_each_python.py
-
-$(NEWEST)/bin/python:
-	@command -v micromamba >/dev/null || { echo "make newest-python needs micromamba on the PATH." >&2; exit 2; }
-	micromamba create --quiet --yes --prefix "$(abspath $(NEWEST))" --channel conda-forge python=$(NEWEST_PYTHON) python-gil pip
 
 lint: $(VENV)/.installed-dev types imports
 	$(BIN)/ruff check .
@@ -92,7 +79,7 @@ lean: | $(VENV)/bin/python
 		micromamba create --quiet --yes --prefix "$(abspath $(VENV))/lean" --channel conda-forge lean4=$(LEAN_VERSION); }
 
 $(VENV)/bin/python:
-	@test -n "$(PYTHON)" || { echo "verify-rates needs Python 3.11 or newer; name it with make PYTHON=..." >&2; exit 2; }
+	@command -v "$(PYTHON)" >/dev/null || { echo "verify-rates needs Python 3.14; name it with make PYTHON=..." >&2; exit 2; }
 	$(PYTHON) -m venv $(VENV)
 
 $(BIN)/uv: | $(VENV)/bin/python
@@ -117,7 +104,6 @@ $(VENV)/.installed-docs: pyproject.toml constraints.txt | $(VENV)/bin/python
 # A comma would end the argument of `call`.
 DEV_EXTRAS := dev,docs
 $(VENV)/.installed-dev: pyproject.toml constraints.txt | $(VENV)/bin/python
-	$(PIP) torch
 	$(call install,--editable ".[$(DEV_EXTRAS)]")
 	touch $@ $(VENV)/.installed $(VENV)/.installed-test $(VENV)/.installed-docs
 

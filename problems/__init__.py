@@ -73,9 +73,9 @@ def get_problem(name: Any, **options: Any) -> Any:
             raise UsageError(f"problem {name} of your file takes no options ({', '.join(options)}); {fixed}.")
         return family
     allowed = [f.name for f in dataclasses.fields(family) if f.init]  # type: ignore[arg-type]
-    for option in options:
-        if option not in allowed:
-            raise nearest(option, allowed, f"option of {name}")
+    for given in options:
+        if given not in allowed:
+            raise nearest(given, allowed, f"option of {name}")
     return family(**options)
 
 

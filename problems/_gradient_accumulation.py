@@ -9,7 +9,7 @@ import math
 from collections.abc import Callable
 from fractions import Fraction
 from types import ModuleType
-from typing import TypeVar, cast
+from typing import cast
 
 import numpy as np
 
@@ -28,7 +28,6 @@ with later():
     from verify_rates.problems._kernels.gradient_accumulation import averaged
 
 _DEPEND_ON_THE_NOISE = ("slots", "_levels", "_as_bits", "_count_tables", "_global_constants")  # cached properties
-_Copied = TypeVar("_Copied")
 
 
 def is_noisy(problem: Oracle) -> bool:
@@ -121,7 +120,7 @@ def _divided(variance: float | None, B: int) -> float | None:
     return share if Fraction(share) * B >= Fraction(variance) else up(share)
 
 
-def _changed(problem: _Copied, **attributes: object) -> _Copied:
+def _changed[Copied](problem: Copied, **attributes: object) -> Copied:
     shared = {name: value for name, value in vars(problem).items() if name not in _DEPEND_ON_THE_NOISE}
     changed = object.__new__(type(problem))  # a copy would drop the compiled kernels, as a pickle does
     vars(changed).update(shared | attributes)

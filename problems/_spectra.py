@@ -12,7 +12,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -23,7 +23,7 @@ with later():
     from scipy import linalg, sparse
 
 if TYPE_CHECKING:
-    Matrix: TypeAlias = np.ndarray | sparse.csr_array
+    type Matrix = np.ndarray | sparse.csr_array
 
 LARGE = 2**20  # stored entries from which data are read in blocks
 BLOCK_ENTRIES, BLOCK_ROWS = 2**18, 256  # BLAS needs so many rows for its full speed

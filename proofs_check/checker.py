@@ -52,7 +52,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from fractions import Fraction
-from typing import Any, NamedTuple, TypeVar, cast
+from typing import Any, NamedTuple, cast
 
 Number = Fraction | int
 Combination = dict[int, Fraction]  # the coefficient of each unknown, by its number
@@ -60,7 +60,6 @@ Vector = list[Combination]  # the mean, and the deviation
 Matrix = list[list[Fraction]]
 Fields = Mapping[str, object]  # a JSON object whose values are not checked yet
 Expected = Mapping[str, object] | None  # what a certificate has to state
-T = TypeVar("T")
 
 FORMAT = "verify-rates certificate 9"
 PROBLEMS = ["workers", "objective", "W", "mixing", "omega", "sigma2", "sampled", "zeta2_star"]
@@ -182,12 +181,12 @@ def _index(value: object, size: int, what: str) -> int:
     return value
 
 
-def _given(value: object, read: Callable[[object], T]) -> T | None:
+def _given[T](value: object, read: Callable[[object], T]) -> T | None:
     """What is read of a value, None where it is not given."""
     return None if value is None else read(value)
 
 
-def _stated(value: T | None, name: str) -> T:
+def _stated[T](value: T | None, name: str) -> T:
     """A constant that an inequality needs."""
     if value is None:
         raise Refused(f"the certificate has no {name}")
@@ -206,7 +205,7 @@ def read(text: str | bytes) -> Any:
         return json.loads(text, object_pairs_hook=_unique)
     except Refused:
         raise
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise Refused("the certificate is not JSON") from None
 
 

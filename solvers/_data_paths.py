@@ -8,7 +8,7 @@ import re
 from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeGuard, TypeVar
+from typing import TypeGuard
 
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.outputs import note_input
@@ -28,7 +28,6 @@ IDX_NAME = re.compile(  # as train-images-idx3-ubyte.gz, t10k-labels.idx1-ubyte 
 )
 _ROW_OF_NUMBERS = re.compile(rb"^ *[-+]?\.?\d[-+.eE\d]*[ ,;\t]+[-+]?\.?\d", re.MULTILINE)
 _WITH_OPTIONS = re.compile(r"(.+?)\s*(\(\s*\w+\s*=.*\))\s*")
-Given = TypeVar("Given")
 
 
 def without_options(given: object) -> tuple[object, dict[str, object]]:
@@ -52,7 +51,7 @@ def without_options(given: object) -> tuple[object, dict[str, object]]:
     return parts[1], {key: option(text) for key, text in named.items()}
 
 
-def in_home(given: Given) -> Given | str:
+def in_home[Given](given: Given) -> Given | str:
     """Expand the ~ of a path.  Within a problem's text, or in Python, no shell has done that."""
     is_in_home = isinstance(given, (str, os.PathLike)) and str(given).startswith("~") and not os.path.exists(given)
     return os.path.expanduser(str(given)) if is_in_home else given

@@ -77,7 +77,7 @@ def blamed() -> Iterator[None]:
     """Turn an exception from a user's function into a UsageError that names its line."""
     try:
         yield
-    except (UsageError, Unsupported):
+    except UsageError, Unsupported:
         raise
     except Exception as error:
         sentence = fault(error)
@@ -95,7 +95,7 @@ def called(what: str, fn: Callable[..., Any], *args: Any, **named: Any) -> Any:
     """
     try:
         return fn(*args, **named)
-    except (UsageError, Unsupported):
+    except UsageError, Unsupported:
         raise
     except Exception as error:
         file = inspect.unwrap(fn).__code__.co_filename if hasattr(fn, "__code__") else None
@@ -114,7 +114,7 @@ def vectors(what: str, given: Any, shape: tuple[int, ...], at: np.ndarray | None
     """
     try:
         found = np.asarray(given, dtype=np.float64).copy()
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(f"{what} must return numbers of shape {shape}, not {type(given).__name__}.") from None
     if found.shape != shape:
         raise UsageError(f"{what} must return shape {shape}, not {found.shape}.")

@@ -65,7 +65,7 @@ def _positive_numbers(given: str | Iterable[object], n: int) -> list[float]:
     allowed = f"weights is 'equal', 'size', or {n} positive numbers, one for each worker"
     try:
         numbers = [real(item) for item in (split_list(given, "weights") if isinstance(given, str) else given)]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(f"{allowed}, not {quoted(given)}.") from None
     if len(numbers) != n:
         raise UsageError(f"{allowed}; you gave {len(numbers)}.")

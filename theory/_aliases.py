@@ -70,5 +70,5 @@ def _is_round(method: Method, name: str) -> bool:
     usual = dict.fromkeys(method.hyper._fields, 1) | method.hyper._field_defaults
     try:
         return all(method.rounds(method.hypers(**usual | {name: steps})) == steps for steps in SOME_LENGTHS)
-    except (Unsupported, UsageError, ArithmeticError):
+    except Unsupported, UsageError, ArithmeticError:
         return False

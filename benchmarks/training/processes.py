@@ -12,7 +12,6 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from pathlib import Path
-from typing import TypeVar
 
 import torch
 import torch.distributed as dist
@@ -21,8 +20,6 @@ LIBC = ctypes.CDLL(None, use_errno=True)
 PR_SET_PDEATHSIG = 1
 LIFETIME_SECONDS = 900  # several times the longest part
 START_SECONDS = 0.6  # for the news of a start to reach all ranks
-
-Result = TypeVar("Result")
 
 
 @contextmanager
@@ -41,7 +38,7 @@ def forked(work: Callable[..., object], *arguments: object) -> Iterator[multipro
         process.join()
 
 
-def on_ranks(
+def on_ranks[Result](
     work: Callable[[], Result], n: int, host: Callable[[int], AbstractContextManager[None]] | None = None
 ) -> list[Result]:
     """The JSON results of n ranks in one process group, each on its host or else on the loopback interface."""

@@ -9,7 +9,7 @@ import math
 from collections.abc import Callable, Hashable
 from contextlib import suppress
 from functools import cached_property
-from typing import TypeVar, cast
+from typing import cast
 
 import numpy as np
 
@@ -35,7 +35,6 @@ SCORES_AT_ONCE = 4  # of a sample; so many take about as long as reading it
 VECTOR_PASSES = 20  # over the workers' vectors, in one step of such a search
 FAR = 1e3  # times the distance at which the regulariser's gradient equals that at the start
 
-Value = TypeVar("Value")
 START, MINIMISER, FAR_SIDE = "at the start", "at x*", "far from the start"
 
 
@@ -62,12 +61,12 @@ class Survey:
         self.is_built_in = isinstance(self.first, Family) and not is_own(self.first)
         self._measured: dict[Hashable, object] = {}
 
-    def once(self, key: Hashable, measure: Callable[[], Value]) -> Value:
+    def once[Value](self, key: Hashable, measure: Callable[[], Value]) -> Value:
         if key not in self._measured:
             self._measured[key] = measure()
         return cast(Value, self._measured[key])
 
-    def _call(self, function: Callable[..., Value], *arguments: object) -> Value:
+    def _call[Value](self, function: Callable[..., Value], *arguments: object) -> Value:
         """Whatever a user's function raises becomes a UsageError."""
         return function(*arguments) if self.is_built_in else called(self.problem.name, function, *arguments)
 

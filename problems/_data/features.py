@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple
 
 import numpy as np
 
@@ -15,7 +15,7 @@ with later():
     from scipy import sparse
 
 if TYPE_CHECKING:
-    Rows: TypeAlias = np.ndarray | sparse.csr_array
+    type Rows = np.ndarray | sparse.csr_array
 
 FEWEST_ROWS = 20  # whose values can tell what a column is
 LARGER = 10  # a raw column's largest entry is so many times that of the smaller columns

@@ -7,14 +7,12 @@ import os
 import time
 import weakref
 from collections.abc import Callable, Sequence
-from typing import Generic, NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from verify_rates._support.outputs import note_input
 
 MOST_KEPT = 2**27  # bytes; larger data stay only while something else holds them
 SETTLED = 2 * 10**9  # nanoseconds; a file system may give two changes within this span the same time
-
-Data = TypeVar("Data")
 
 
 class _File(NamedTuple):
@@ -42,7 +40,7 @@ class _Entry(NamedTuple):
     kept: object  # the data themselves, unless they are large
 
 
-class Remembered(Generic[Data]):
+class Remembered[Data]:
     """What was last made of some files."""
 
     def __init__(self, size: Callable[[Data], int]) -> None:

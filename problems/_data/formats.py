@@ -356,7 +356,7 @@ def as_numbers(what: str, values: object, way_out: str = "") -> np.ndarray:
         if array.dtype.kind not in "biufO":
             raise wrong
         array = np.asarray(array.tolist() if array.dtype == object else array, dtype=float)
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         raise wrong from None
     rows = array.reshape(len(array), math.prod(array.shape[1:]))
     for row in np.flatnonzero(~np.isfinite(rows).all(axis=1)):
@@ -378,7 +378,7 @@ def is_one_hot(values: object) -> bool:
     """Whether it is a matrix of 0 and 1 with several columns, and with one 1 in each row."""
     try:
         marks = values.toarray() if sparse.issparse(values) else np.asarray(values)  # type: ignore[attr-defined]
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False
     if marks.ndim != 2 or marks.shape[1] < 2 or marks.dtype.kind not in "biuf":
         return False
@@ -427,7 +427,7 @@ def leaf_users(path: str, text: str) -> tuple[dict[str, tuple[object, object]], 
         raise
     except json.JSONDecodeError as error:
         raise UsageError(f"{path}, line {error.lineno}: this is not one complete JSON object ({error.msg}).") from None
-    except (KeyError, TypeError, AttributeError, RecursionError, ValueError):
+    except KeyError, TypeError, AttributeError, RecursionError, ValueError:
         form = '{"user_data": {NAME: {"x": rows, "y": labels}, ...}}'
         raise UsageError(f"{path} is JSON, but not in LEAF's form {form}.") from None
     if not users:

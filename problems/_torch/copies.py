@@ -12,7 +12,7 @@ import functools
 import inspect
 from collections.abc import Callable
 from types import CellType, FunctionType, MethodType
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
@@ -25,7 +25,6 @@ with later():
 
 Loss = Callable[..., object] | None  # None if the module returns its own
 Hook = Callable[["torch.Tensor"], "torch.Tensor | None"]
-_Value = TypeVar("_Value")
 
 
 class Copy(NamedTuple):
@@ -114,14 +113,14 @@ class _Copier:
             twin.__kwdefaults__ = self.rebound(function.__kwdefaults__)
             vars(twin).update(self.rebound(vars(function)))
 
-    def rebound(self, value: _Value) -> _Value:
+    def rebound[Value](self, value: Value) -> Value:
         """The value itself, unless it leads to the module."""
         if id(value) in self.memo:
-            return cast(_Value, self.memo[id(value)])
+            return cast(Value, self.memo[id(value)])
         if inspect.ismodule(value) or inspect.isclass(value) or not self.reads_module(value):
             return value
         self.originals.append(value)
-        return cast(_Value, self._remade(value))
+        return cast(Value, self._remade(value))
 
     def _remade(self, value: object) -> object:
         """Only the way to the module is copied.  A trainer that holds it may also hold data and open files."""

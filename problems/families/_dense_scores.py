@@ -47,7 +47,7 @@ def _leads(A: np.ndarray, models: np.ndarray, dtype: type) -> Iterator[tuple[sli
     stacked = (W[1:] - W[0]).reshape(-1, A.shape[1]).astype(dtype)
     for rows in blocks_for(A, len(stacked)):
         block: np.ndarray = A[rows].astype(dtype, copy=False)
-        leads = np.empty((*W.shape[:2], len(block)), dtype)
+        leads: np.ndarray = np.empty((*W.shape[:2], len(block)), dtype)
         leads[0] = 0
         np.matmul(stacked, block.T, out=leads[1:].reshape(len(stacked), -1))
         yield rows, leads

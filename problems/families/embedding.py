@@ -114,7 +114,7 @@ class Embedding(Family):
         """The rows of a batch, with their multiplicity, on the host; then the same expression."""
         shares, sums = np.zeros((self.n, self.vocabulary)), np.zeros((self.n, self.vocabulary, self.width))
         for i, gen in enumerate(gens):
-            rows = (gen.random(self.batch) * self.m).astype(np.int64)
+            rows = np.asarray(gen.random(self.batch) * self.m, np.int64)
             np.add.at(shares[i], self.tokens[i, rows], 1 / len(rows))
             np.add.at(sums[i], self.tokens[i, rows], self.targets[i, rows] / len(rows))
         return (xp.asarray(np.repeat(shares, self.width, axis=1)) + self.lam) * x - xp.asarray(

@@ -98,7 +98,7 @@ def _check_about(fields: dict) -> None:
     _need(not is_rewritten or _is_rewrite(about["rewritten"]), "rewritten names a method, and top-k or rand-k's share")
     _need(isinstance(about["hyper"], dict), "it does not name its hyper-parameters")
     if "parameters" in fields:
-        labels = (about["method"], about["measure"], *fields["about"]["hyper"])
+        labels: tuple = (about["method"], about["measure"], *fields["about"]["hyper"])
         _need(
             all(re.fullmatch(LABEL, label) for label in labels), "a method, a measure and a parameter have plain names"
         )

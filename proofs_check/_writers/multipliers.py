@@ -173,5 +173,5 @@ def _fraction(name: str, value: Any) -> Fraction:
         raise UsageError(f"{name} must be a fraction, not {value!r}.")
     try:
         return Fraction(int(value.p), int(value.q)) if hasattr(value, "is_Rational") else Fraction(typed(value))
-    except (TypeError, ValueError, ZeroDivisionError, OverflowError, AttributeError):
+    except TypeError, ValueError, ZeroDivisionError, OverflowError, AttributeError:
         raise UsageError(f"{name} must be a fraction, not {value!r}.") from None

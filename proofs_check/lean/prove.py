@@ -121,7 +121,7 @@ def prove_certificate(made: Mapping[str, Any], method: str | Method | None = Non
         return run.one_n()
     try:
         return run.every_n()
-    except (Refused, Unsupported):
+    except Refused, Unsupported:
         return run.one_n()
 
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TypeVar, cast
+from typing import cast
 
 from verify_rates._support.permissions import make_folders_for
 from verify_rates._support.plain_data import plain
@@ -18,8 +18,6 @@ from verify_rates.solvers._kernels.locks import in_turn
 PATIENCE = 120  # seconds to wait for the result of another process
 MOST_BYTES = 2**28  # of one topic; beyond them its oldest files go
 TRIM_EVERY = 2**22  # written bytes, on average
-
-Data = TypeVar("Data")
 
 
 def folder() -> Path:
@@ -38,13 +36,13 @@ class Kept:
     def __reduce__(self) -> tuple[type[Kept], tuple[str, str, Path]]:
         return Kept, (self.stamp, self.topic, self.root or folder())
 
-    def get(self, key: object, compute: Callable[[], Data]) -> Data:
+    def get[Data](self, key: object, compute: Callable[[], Data]) -> Data:
         """What is kept under the key, or else what is computed."""
         if self.find(key) is None:
             self.keep(key, compute())
         return cast(Data, self.find(key))
 
-    def get_in_turn(self, key: object, compute: Callable[[], Data]) -> Data:
+    def get_in_turn[Data](self, key: object, compute: Callable[[], Data]) -> Data:
         """The same for long work, which another process may have begun already."""
         with in_turn(self._file(self._name(key)), PATIENCE) if self.stamp else nullcontext():
             return self.get(key, compute)

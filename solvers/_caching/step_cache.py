@@ -4,16 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable
 from functools import lru_cache, wraps
-from typing import TypeVar, cast
+from typing import cast
 
 from verify_rates.solvers.method import Method
 
 MAX_REMEMBERED = 256  # results for built-in methods
 
-Function = TypeVar("Function", bound=Callable[..., object])
 
-
-def cached_by_step(function: Function) -> Function:
+def cached_by_step[Function: Callable[..., object]](function: Function) -> Function:
     """Cache a function whose first argument is a method.
 
     A user's method stays equal to itself when a global that it reads changes.  So its results are kept with its traced

@@ -145,7 +145,7 @@ class Workers:
         self.roundoff = max(self.roundoff, ROUNDOFF.get(str(getattr(x, "dtype", "")).removeprefix("torch."), 0.0))
         try:
             return np.array(x.detach().cpu().double().numpy() if hasattr(x, "detach") else x, dtype=float).ravel()
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise UsageError(
                 f"a model is an array, a tensor, or a list or a dict of them, not {type(x).__name__}."
             ) from None

@@ -71,7 +71,7 @@ def transformation_loop(transformation: Code, x0: np.ndarray, w: Workers) -> Ite
             gradient = tree.of(w.mean_grad(tree.parts(point)))
             try:
                 updates, state = update(gradient, state, parameters)
-            except (TypeError, IndexError):  # JAX cannot trace it
+            except TypeError, IndexError:  # JAX cannot trace it
                 update = transformation.update
                 updates, state = update(gradient, state, parameters)
             parameters = optax.apply_updates(parameters, updates)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
-from typing import TypeVar
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.plan import Progress
@@ -14,11 +13,8 @@ with later():
 
 REPORT_SECONDS = 0.2  # between two reports of progress
 
-Task = TypeVar("Task")
-Result = TypeVar("Result")
 
-
-def in_groups(tasks: Sequence[Task], jobs: int | None) -> list[Sequence[Task]]:
+def in_groups[Task](tasks: Sequence[Task], jobs: int | None) -> list[Sequence[Task]]:
     """One group of tasks for each thread."""
     count = min(jobs or cpu_count(), len(tasks))
     return [tasks[first::count] for first in range(count)]
@@ -34,7 +30,7 @@ def before_the_end(progress: Progress) -> Callable[[float], None]:
     return report
 
 
-def in_threads(
+def in_threads[Task, Result](
     run: Callable[[Task], Result],
     tasks: Sequence[Task],
     jobs: int | None,
@@ -47,7 +43,7 @@ def in_threads(
         return _in_pool(pool, run, tasks, progress, share, stop)
 
 
-def _in_pool(
+def _in_pool[Task, Result](
     pool: ThreadPoolExecutor,
     run: Callable[[Task], Result],
     tasks: Sequence[Task],

@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeVar
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import Method, get_method
 
-Value = TypeVar("Value")
 
-
-def with_gamma(method: str | Method, values: Mapping[str, Value]) -> dict[str, Value]:
+def with_gamma[Value](method: str | Method, values: Mapping[str, Value]) -> dict[str, Value]:
     """Return the values with the key ``lr`` renamed, unless the method has an ``lr`` of its own or no ``gamma``.
 
     >>> with_gamma("local_sgd", {"lr": 0.1, "H": 4})

@@ -77,7 +77,7 @@ def read_G2(constants: object) -> float | None:
 def _bound(key: str, value: object) -> float:
     try:
         x = real(value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(f"{key} must be a number, not {value!r}.") from None
     if math.isnan(x):
         raise UsageError(f"{key} must not be NaN; leave it out where it is unknown.")

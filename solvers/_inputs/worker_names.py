@@ -12,14 +12,13 @@ import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property
 from numbers import Integral, Real
-from typing import Self, TypeVar, cast
+from typing import Self, cast
 
 from verify_rates._support.lists import counted
 from verify_rates._support.private_data import CHECKSUM_DIGITS
 from verify_rates.errors import UsageError
 
 Names = tuple[str, ...]
-Given = TypeVar("Given")
 _LINKS = "the table of links"
 
 
@@ -70,11 +69,11 @@ class NamedInput(abc.ABC):
         return repr(self.file) if self.file else str(self)
 
 
-def _taken(values: Sequence[Given], order: Sequence[int]) -> list[Given]:
+def _taken[Given](values: Sequence[Given], order: Sequence[int]) -> list[Given]:
     return [values[k] for k in order]
 
 
-def read_by_name(given: Given) -> Given | ByName:
+def read_by_name[Given](given: Given) -> Given | ByName:
     """Read a dict or a Series with a number or a text for each worker.  Anything else stays."""
     index = getattr(given, "index", None) if getattr(given, "ndim", 0) == 1 else None
     only_counts_rows = index is None or (index.name is None and all(isinstance(k, Integral) for k in index))

@@ -17,7 +17,7 @@ import math
 from dataclasses import dataclass
 from fractions import Fraction
 from types import ModuleType
-from typing import TYPE_CHECKING, ClassVar, TypeVar
+from typing import TYPE_CHECKING, ClassVar
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
@@ -46,7 +46,6 @@ ROOT_DIGITS = 20
 CUTS = tuple(Fraction(k, 8) for k in range(1, 8))  # each gives one bound on the bias of clipping
 # Each gives one bound on Adam's quotient.  The least one, t, leaves a floor of t/2 times the noise.
 TANGENTS = (*(Fraction(k, 4) for k in range(1, 5)), *(Fraction(1, 2**k) for k in range(3, 7)))
-_Vector = TypeVar("_Vector")
 
 
 def root_above(square: Number, digits: int = ROOT_DIGITS) -> Fraction:
@@ -381,7 +380,7 @@ class RobustMean(BuiltIn):
         yield self.kappa * (spread @ spread) - error @ error
 
 
-def robust_mean(w: World, v: _Vector, kappa: float) -> _Vector:
+def robust_mean[Vector](w: World, v: Vector, kappa: float) -> Vector:
     """An (f, kappa)-robust aggregate of the honest workers' vectors, ``(n, d) -> (d,)``.
 
     It is any u with ``||u - mean v||^2 <= kappa mean_i ||v_i - mean v||^2``.
@@ -426,7 +425,7 @@ class AddNoise(BuiltIn):
         yield self.dimension * self.std**2 - (a.u - a.v) @ (a.u - a.v)
 
 
-def add_noise(w: World, v: _Vector, std: float) -> _Vector:
+def add_noise[Vector](w: World, v: Vector, std: float) -> Vector:
     """``v`` plus Gaussian noise with this standard deviation in every entry.  Every worker draws for itself.
 
     Parameters

@@ -15,7 +15,7 @@ from dataclasses import Field, dataclass, field, fields
 from fractions import Fraction
 from functools import cached_property, lru_cache
 from types import ModuleType
-from typing import TYPE_CHECKING, ClassVar, Generic, NamedTuple, SupportsFloat, TypeVar, cast
+from typing import TYPE_CHECKING, ClassVar, NamedTuple, SupportsFloat, cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Nonlinear, UsageError, whole
@@ -32,8 +32,6 @@ if TYPE_CHECKING:
 DENSE_BITS = 32  # of an entry
 TOOL_FIELDS = ("d", "xp", "rng")
 Inequalities = Iterable[Inequality]
-_Vector = TypeVar("_Vector")
-_Part = TypeVar("_Part")
 
 
 class Name(str):
@@ -135,13 +133,13 @@ class Operator:
         texts = [f"{float(c):.10g}" if isinstance(c, SupportsFloat) else str(c) for c in self.numbers]
         return self.name + (f"({', '.join(texts)})" if texts else "")
 
-    def __call__(self, w: World, v: _Vector, *more: _Vector) -> _Vector:
+    def __call__[Vector](self, w: World, v: Vector, *more: Vector) -> Vector:
         """The word in a step."""
         name = name_of(self)
         if not self.pools:
-            return cast(_Vector, w.operate(v, name, more, self.numbers))
+            return cast(Vector, w.operate(v, name, more, self.numbers))
         first, *others = map(w.gathered, (v, *more))
-        return cast(_Vector, w.mean(w.operate(first, name, tuple(others), self.numbers)))
+        return cast(Vector, w.mean(w.operate(first, name, tuple(others), self.numbers)))
 
     def apply(self, v: ndarray, *more: ndarray) -> ndarray:
         """The result on arrays (workers, d).  If it pools, the result is (d,)."""
@@ -268,7 +266,7 @@ def as_in_a_run(operator: Operator) -> list[object]:
     return values
 
 
-def _declared(operator: Operator, read: Callable[[Operator], _Part]) -> _Part:
+def _declared[Part](operator: Operator, read: Callable[[Operator], Part]) -> Part:
     """A part of its declaration.  NumPy's functions take no fractions, so a user's operator may get doubles."""
     try:
         return read(operator)
@@ -331,7 +329,7 @@ def on_arrays(name: str, numbers: Iterable[Number], d: int, xp: ModuleType | Non
     return built(OPERATORS[name], numbers, d, xp or np)
 
 
-class ThroughOperate(World[V, C, N], Generic[V, C, N]):
+class ThroughOperate(World[V, C, N]):
     """A reading that takes every nonlinear word from its declaration.  It defines ``operate`` alone."""
 
     def sign(self, v: V) -> V:

@@ -9,12 +9,12 @@ import numbers
 from collections.abc import Mapping
 from dataclasses import dataclass
 from fractions import Fraction
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from verify_rates.errors import UsageError
 
-Number: TypeAlias = Fraction | float
-Weights: TypeAlias = Mapping[int, Fraction]  # by slot
+type Number = Fraction | float
+type Weights = Mapping[int, Fraction]  # by slot
 FORM = "an inequality of an operator is a sum of products a @ b, plus a number that is not negative."
 
 

@@ -158,7 +158,7 @@ class _Trial:
                 yield f"inequality {k} of each has the mean {values.mean():.3g}"
         mean = _filled(self.operator.near(Symbol.at(0)), draws[0])
         errors = np.array([slots[arguments] - mean for slots in draws])
-        if (abs(errors.mean(axis=0)) > _allowance(errors, abs(mean).max())).any():
+        if (abs(errors.mean(axis=0)) > _allowance(errors, float(abs(mean).max()))).any():
             yield "the mean of its results is not near(v)"
 
 

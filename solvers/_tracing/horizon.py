@@ -12,12 +12,8 @@ import numbers
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
-from typing import ParamSpec, TypeVar
 
 from verify_rates._support.calls import while_set
-
-Arguments = ParamSpec("Arguments")
-Answer = TypeVar("Answer")
 
 HORIZON: ContextVar[float] = ContextVar("horizon", default=math.inf)
 
@@ -29,7 +25,7 @@ def within(steps: float) -> Iterator[None]:
         yield
 
 
-def within_its_steps(ask: Callable[Arguments, Answer]) -> Callable[Arguments, Answer]:
+def within_its_steps[**Arguments, Answer](ask: Callable[Arguments, Answer]) -> Callable[Arguments, Answer]:
     """Decorate a question whose keyword ``steps`` is its horizon."""
 
     @functools.wraps(ask)

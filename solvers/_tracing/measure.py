@@ -66,7 +66,7 @@ def _is_common(v: Any, world: Any) -> bool:
     try:
         deviation = v - world.spread(world.mean(v))
         return not any(getattr(deviation, "value", deviation).key)  # a term in Lean has its vector as its value
-    except (UsageError, Unsupported, AttributeError):
+    except UsageError, Unsupported, AttributeError:
         return False
 
 

@@ -489,7 +489,7 @@ def _is_only_counted(slot: Slot, call: Callable[[], object]) -> bool:
     tally = _Tally()
     try:
         slot.put(tally)
-    except (TypeError, AttributeError):  # it stands in a tuple or a frozen record that is replaced as a whole
+    except TypeError, AttributeError:  # it stands in a tuple or a frozen record that is replaced as a whole
         return False
     try:
         return call() is not False and not tally.was_read
@@ -507,7 +507,7 @@ def _random_state() -> list[object]:
     """The states behind ``random.random()`` and ``np.random.random()``."""
     numpy_random = sys.modules.get("numpy.random")
     state = numpy_random.get_state(legacy=False) if numpy_random else {}
-    values = [state.get("has_gauss"), *state.get("state", {}).values()]  # normal numbers are made in pairs
+    values: list = [state.get("has_gauss"), *state.get("state", {}).values()]  # normal numbers are made in pairs
     return [random.getstate(), *(value.tobytes() if hasattr(value, "tobytes") else value for value in values)]
 
 

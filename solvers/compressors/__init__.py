@@ -77,7 +77,7 @@ class _Custom(BaseCompressor):
         given = called(f"{key} of {self.name}", rule, first, *self._values) if callable(rule) else rule
         try:
             return real(given)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise UsageError(f"{key} of {self.name} must be a number, not {given!r}.") from None
 
     def bits(self, d: int) -> float | None:

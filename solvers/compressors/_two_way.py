@@ -5,18 +5,16 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Generic, TypeVar
 
 from verify_rates.errors import UsageError, nearest
 
 LINKS = ("uplink", "downlink")
 ONLY_ONE = "a compressor for each link works in rate, worst_case, simulate and traffic; give one compressor here."
 _NAMED = re.compile(r"(?:^|\+)\s*(uplink|downlink)\s*:")
-Each = TypeVar("Each")
 
 
 @dataclass(frozen=True)
-class TwoWay(Generic[Each]):
+class TwoWay[Each]:
     """It is no compressor itself, so that no reading can take one link's for both."""
 
     uplink: Each

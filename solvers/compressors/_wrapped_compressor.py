@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from numbers import Integral
 from types import ModuleType
-from typing import ClassVar, TypeVar, cast
+from typing import ClassVar, cast
 
 import numpy as np
 
@@ -14,10 +14,8 @@ from verify_rates.solvers._inputs.wrappers import Wrapper, is_our_kind, wrapped
 from verify_rates.solvers._user_errors import own_rows
 from verify_rates.solvers.oracle import Compressor
 
-Given = TypeVar("Given")
 
-
-def wrap_compressor(given: Given) -> Given:
+def wrap_compressor[Given](given: Given) -> Given:
     """Return the compressor that the package works with.  Ours stay as they are, and so does what is no compressor."""
     if is_our_kind(given) or isinstance(given, type) or not (callable(given) and hasattr(given, "constants")):
         return given

@@ -17,7 +17,7 @@ def given_matrix(spec: object) -> np.ndarray | None:
         return None
     try:
         return _without_rounding(np.asarray(dense, dtype=np.float64))
-    except (TypeError, ValueError, RuntimeError):  # PyTorch raises the last for a tensor that has a gradient
+    except TypeError, ValueError, RuntimeError:  # PyTorch raises the last for a tensor that has a gradient
         raise UsageError("a mixing matrix must be an array of plain numbers, on the CPU.") from None
 
 
@@ -46,7 +46,7 @@ def edge_weights(graph: nx.Graph) -> np.ndarray | None:
         return None
     try:
         return np.ascontiguousarray(nx.to_numpy_array(graph, range(len(graph))).T)
-    except (TypeError, ValueError):  # the weights are no numbers
+    except TypeError, ValueError:  # the weights are no numbers
         return np.full((len(graph), len(graph)), np.nan)
 
 

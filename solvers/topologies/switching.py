@@ -8,7 +8,7 @@ import warnings
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
-from typing import Any, NoReturn
+from typing import Any, NoReturn, cast
 
 import networkx as nx
 import numpy as np
@@ -322,7 +322,7 @@ def rho_of(Ls: Sequence[np.ndarray], p: Any, alpha: float) -> float:
     ``Ltil = sum p_j (1 - p_j) L_j``.
     """
     n = len(Ls[0])
-    mean = sum(q * L for q, L in zip(p, Ls, strict=True))
+    mean = cast(np.ndarray, sum(q * L for q, L in zip(p, Ls, strict=True)))
     spread = sum(q * (1 - q) * L for q, L in zip(p, Ls, strict=True))
     return float(
         np.abs(np.linalg.eigvalsh(np.eye(n) - 1 / n - 2 * alpha * mean + alpha**2 * (mean @ mean + 2 * spread))).max()
@@ -346,7 +346,7 @@ def _solve_for_chances(laplacians: bytes, n: int, share: float) -> np.ndarray:
     Ls = np.frombuffer(laplacians).reshape(-1, n, n).copy()
     p, gap, beta = cp.Variable(len(Ls)), cp.Variable(), cp.Variable()
     mean = sum(p[j] * L for j, L in enumerate(Ls))
-    connects = mean - gap * np.eye(mean.shape[0]) + beta * np.ones(mean.shape) >> 0
+    connects = mean - gap * np.eye(n) + beta * np.ones((n, n)) >> 0
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")  # any p within the budget is valid, and matcha.activation checks its quality
         cp.Problem(cp.Maximize(gap), [connects, p >= 0, p <= 1, cp.sum(p) <= share * len(Ls)]).solve(solver=cp.CLARABEL)

@@ -843,7 +843,7 @@ def _weaker(made, changed, path):
         return path[0] == "multipliers" or path == ("about", "start")  # where it is the same
     try:
         return sign * F(look(changed, path)) > sign * F(look(made, path)) or sign == 0
-    except (ValueError, TypeError, ZeroDivisionError):
+    except ValueError, TypeError, ZeroDivisionError:
         return False
 
 

@@ -13,7 +13,7 @@ import numbers
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager
 from fractions import Fraction
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from flint import fmpq, fmpq_mpoly, fmpq_mpoly_ctx
 
@@ -30,7 +30,6 @@ MAX_TERMS = 2500  # of a form whose squares are completed, and of a family of so
 POINT_DIGITS = 9
 
 Point = Mapping[str, fmpq]
-Key = TypeVar("Key", bound=Hashable)
 _UNIT = RING.constant(1)
 _BUDGET: contextvars.ContextVar[work_budget.Budget | None] = contextvars.ContextVar("budget", default=None)
 
@@ -194,7 +193,7 @@ ZERO = Quotient.of(0)
 ONE = Quotient.of(1)
 
 
-class Combination(dict[Key, Quotient]):
+class Combination[Key: Hashable](dict[Key, Quotient]):
     """A sparse linear combination: a vector, a quadratic form, or an equation."""
 
     @staticmethod
@@ -235,20 +234,21 @@ class Combination(dict[Key, Quotient]):
         return sum((c * other[key] for key, c in self.items() if key in other), ZERO)
 
 
-Item = TypeVar("Item", bound=Hashable)
-
-
-def total(items: Iterable[Combination[Item]]) -> Combination[Item]:
+def total[Item: Hashable](items: Iterable[Combination[Item]]) -> Combination[Item]:
     """The sum."""
     return sum(items, Combination())
 
 
-def combine(weights: Mapping[Key, Quotient], items: Mapping[Key, Combination[Item]]) -> Combination[Item]:
+def combine[Key: Hashable, Item: Hashable](
+    weights: Mapping[Key, Quotient], items: Mapping[Key, Combination[Item]]
+) -> Combination[Item]:
     """The sum of the items with their weights."""
     return total(items[key] * weight for key, weight in weights.items())
 
 
-def nullspace(equations: Iterable[Combination[Key]], unknowns: Sequence[Key]) -> dict[Key, Combination[Key]]:
+def nullspace[Key: Hashable](
+    equations: Iterable[Combination[Key]], unknowns: Sequence[Key]
+) -> dict[Key, Combination[Key]]:
     """A basis of the solutions, by the free unknown in each.  Later unknowns are solved for first."""
     solved: dict[Key, Combination[Key]] = {}
     for equation in equations:

@@ -13,7 +13,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from decimal import ROUND_FLOOR
 from fractions import Fraction
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, cast
 
 from verify_rates._support import progress
 from verify_rates._support.lazy_imports import later
@@ -43,10 +43,9 @@ OF_THE_CLASSES = ("functions", "L", "mu", "name", "others", "objective")
 OF_THE_METHOD = ("tau", "stale", "d", "operators")  # its hyper-parameters and its operators state these
 OF_THE_COMPRESSOR = ("delta", "omega", "Delta2")
 COUNTS = ("n", "sampled")
-SomeRate = TypeVar("SomeRate", bound=Rate)
 
 
-def through_the_checker(proposed: SomeRate) -> SomeRate:
+def through_the_checker[SomeRate: Rate](proposed: SomeRate) -> SomeRate:
     """The bound as the checker accepts it, and no bound if it refuses.
 
     A proof that no certificate can state keeps its bound, which then says that it is not independently checked.
@@ -74,7 +73,7 @@ def _written(proposed: Rate) -> PlainData:
     return written_rate(proposed.proof, *map(exactly, (proposed.constant, proposed.offset, proposed.floor)))
 
 
-def _with_numbers(proposed: SomeRate, said: Accepted) -> SomeRate:
+def _with_numbers[SomeRate: Rate](proposed: SomeRate, said: Accepted) -> SomeRate:
     def above(text: str) -> float:
         return at_least(Fraction(text))
 

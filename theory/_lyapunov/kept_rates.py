@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from verify_rates._support.calls import while_set
 from verify_rates.solvers._caching.copies import _ResultPacker, _SharingReader
@@ -27,7 +27,6 @@ from verify_rates.theory._sdp.work_limit import has_limit
 
 TOPIC = "certificates"
 
-Found = TypeVar("Found", bound=tuple[object, ...])
 _is_part = ContextVar("within a kept search", default=False)
 
 
@@ -40,7 +39,7 @@ def store_of_rate(method: Method, hyper: NamedTuple, asked: object, moving: Sequ
     return store_of(TOPIC, method, hyper, None, [asked, graphs, method.read])
 
 
-def read_or_search(store: Kept, method: Method, search: Callable[[], Found]) -> Found:
+def read_or_search[Found: tuple[object, ...]](store: Kept, method: Method, search: Callable[[], Found]) -> Found:
     """Only whole searches are kept.  Under a limit of work, a kept part would change how the rest is spent."""
     if not store.stamp or _is_part.get() or has_limit():
         return search()

@@ -49,7 +49,7 @@ def neighbourhood(method: str | Method, hyper: dict[str, Any], *, zeta2_star: An
     began = time.perf_counter()
     try:
         size = real(zeta2_star)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         size = math.nan
     if not 0 < size < math.inf:
         raise UsageError(

@@ -63,7 +63,7 @@ def read_clocks(file: Text, cells: Iterable[tuple[int, str]]) -> dict[str, float
             is_swapped = is_day_first and _YEAR_LAST.search(text) is not None
             moment = parser.parse(text[:100], default=_NO_DATE, dayfirst=is_swapped, tzinfos=offset_of)
             seconds[cell] = moment.timestamp() - (_NO_DATE.timestamp() if moment.year == _NO_DATE.year else 0)
-        except (ValueError, OverflowError):
+        except ValueError, OverflowError:
             raise file.fault(line, f"cannot read the time {cell[:60]!r}; {_AS_ISO}, and any zone as +01:00.") from None
         years.add(moment.year != _NO_DATE.year)
         if len(years) > 1 or (moment.year == _NO_DATE.year and moment.date() != _NO_DATE.date()):

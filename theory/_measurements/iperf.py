@@ -218,7 +218,7 @@ def _from_json(file: Text) -> list[_Direction]:
             directions = [_with_server(directions[0], _direction(list(_LINE.finditer(text)), text))]
     except (json.JSONDecodeError, RecursionError) as error:
         raise UsageError(f"{file.path} is not valid JSON of one run of iperf3: {error}.") from None
-    except (KeyError, TypeError, ValueError, AttributeError, OverflowError):
+    except KeyError, TypeError, ValueError, AttributeError, OverflowError:
         needs = "a sum with the numbers start, end and bits_per_second"
         raise UsageError(f"{file.path}: every interval of iperf3 needs {needs}.") from None
     if not directions[0].intervals:

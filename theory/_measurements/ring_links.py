@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeVar
 
-Value = TypeVar("Value")
 RING = "ring"
 
 
@@ -30,7 +28,7 @@ def ring_ranks(*values: object) -> int:
     return max((value.ring_ranks for value in values if isinstance(value, MeasuredValue)), default=0)
 
 
-def with_measured_ring(network: Mapping[str, Value]) -> dict[str, Value | str]:
+def with_measured_ring[Value](network: Mapping[str, Value]) -> dict[str, Value | str]:
     """Return the network with the collective of its measurement, unless it names another."""
     is_implied = network.get("collective") is None and ring_ranks(network.get("latency"), network.get("bandwidth"))
     return {**network, "collective": RING} if is_implied else dict(network)

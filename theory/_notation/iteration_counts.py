@@ -54,7 +54,7 @@ def require_one_order(count: str) -> None:
     """UsageError unless the unknown constants of a count, in which each order is written ``O``, only scale it."""
     try:
         root = ast.parse(count.strip(), mode="eval").body
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         raise UsageError(f"cannot read the count {count[:60]!r} as a formula.") from None
     if any(map(_has_a_constant, filter(None, map(_beyond_a_factor, ast.walk(root))))):
         raise UsageError(

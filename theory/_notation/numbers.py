@@ -140,7 +140,7 @@ def _as_fraction(name: str, value: Any) -> Fraction:
     else:
         try:
             made = Fraction(typed(real(value)))
-        except (TypeError, ValueError, OverflowError):
+        except TypeError, ValueError, OverflowError:
             raise UsageError(f"{name} must be a finite number, not {_short(str(value))}.") from None
     assume = LETTERS[name].assume if name in LETTERS else ""
     if _violates(made, assume):

@@ -15,7 +15,7 @@ import ast
 import re
 from collections.abc import Collection, Mapping
 from numbers import Integral
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from verify_rates.errors import UsageError
 from verify_rates.theory._notation.meanings import LETTERS
@@ -24,8 +24,6 @@ NAME = re.compile(r"(?<![\w.])[A-Za-z]\w*+(?!\s*\()")  # of a letter, and not of
 MAX_CHARS = 2000  # of a text with its constants written out
 ROUNDS, WHOLE_ROUNDS = "N/H", "N == H*ceiling(N/H)"
 OF_METHOD = "_of_method"  # ends the alias of a method's parameter whose name is a standard letter
-
-Value = TypeVar("Value")
 
 
 class Texts(NamedTuple):
@@ -107,7 +105,7 @@ def _is_formula(text: object) -> bool:
         return False
     try:
         ast.parse(text.strip(), mode="eval")
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         return False
     return True
 
@@ -202,7 +200,7 @@ def renamings(letters: Mapping[str, str]) -> dict[str, str]:
     return taken | named
 
 
-def with_our_keys(values: Mapping[str, Value], letters: Mapping[str, str]) -> dict[str, Value]:
+def with_our_keys[Value](values: Mapping[str, Value], letters: Mapping[str, str]) -> dict[str, Value]:
     """Definitions, a point or a domain, with each of the paper's letters under our name."""
     renamed: dict[str, Value] = {}
     for name, value in values.items():

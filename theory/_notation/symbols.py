@@ -120,7 +120,7 @@ def _tree(text: str) -> ast.expr:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # the tokenizer warns about text that is refused below
             return ast.parse(text, mode="eval").body
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         raise UsageError(f"{_short(text)} is not an expression; write it as in L/(2*N) with ** for powers.") from None
 
 

@@ -178,7 +178,7 @@ def _split(value: Any, name: str, example: str) -> tuple[Fraction, str]:
         finite = math.isfinite(value)
     except OverflowError:
         finite = False
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(f"{name} must be a number or a text such as {example}, not {quoted(value)}.") from None
     if not finite:
         raise UsageError(f"{name} must be finite, not {value!r}.")

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -19,7 +18,6 @@ from verify_rates.theory._time_complexity.step_price import Network, sparse_mess
 UNREACHED = 1e300  # steps and seconds of what never reaches the target
 OPTIMUM, BEST_FOR_BOUND = "optimum", "best for the bound"  # in the data, and in print: runs may favour another choice
 COMPRESSORS = ("topk", "randk")
-Value = TypeVar("Value")
 
 
 @dataclass(frozen=True)
@@ -99,7 +97,7 @@ def priced_network(
     return network.with_messages(partial(sparse_message, compressor))
 
 
-def completed(method: str, hyper: Mapping[str, Value]) -> dict[str, Value | int]:
+def completed[Value](method: str, hyper: Mapping[str, Value]) -> dict[str, Value | int]:
     """Add a value for each hyper-parameter without a default.  The plan does not vary these."""
     fields = get_method(method).hyper
     return {**{k: 1 for k in fields._fields if k not in fields._field_defaults and k != "gamma"}, **hyper}

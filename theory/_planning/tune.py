@@ -331,7 +331,7 @@ def _ranges(method: Method, given: dict[str, Any], L: float, steps: int = 1) -> 
         usual = RANGES | {"gamma": (RANGES["gamma"][0] / L, RANGES["gamma"][1] * steps / L)}
         try:
             low, high = map(real, usual[name] if ends is None else ends)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             raise UsageError(f"the range of {name} is a pair of numbers, not {ends!r}.") from None
         if not (math.isfinite(high) and 0 <= low < high) or (name == "gamma" and low == 0):
             raise UsageError(
@@ -349,7 +349,7 @@ def _evaluator(method: Method, by: str, problem: dict[str, Any], fixed: dict[str
         return _on_quadratics(method, fixed, problem)
     if by == "contraction" or with_proofs:
         return partial(of_contraction if by == "contraction" else of_worst_case, method, problem)
-    return lambda hyper, _: Trial(worst_case(method, hyper, **{"accuracy": 1e-6} | problem).upper)
+    return lambda hyper, _: Trial(worst_case(method, hyper, **{"accuracy": 1e-6, **problem}).upper)
 
 
 def _on_quadratics(method: Method, fixed: dict[str, Any], problem: dict[str, Any]) -> Evaluator:

@@ -251,7 +251,7 @@ def stays_in_box(run: Run) -> bool:
     with flint.ctx.workprec(_bits(run)):
         try:
             moments = _Reaches(replace(run, take="last", steps=run.steps + 1), flint.arb)
-        except (Unsupported, TypeError, AttributeError):
+        except Unsupported, TypeError, AttributeError:
             return False
         signs = moments.noises * run.problem.n * (run.steps + 1)
         limit = run.problem.box**2 / (1 + signs) * (1 - 1e-12)

@@ -80,7 +80,7 @@ class _Setup:
 def _vector(name: str, value: Any, d: int | None) -> np.ndarray:
     try:
         made = np.atleast_1d(np.asarray(value, dtype=float))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(f"{name} must be numbers, not {value!r}.") from None
     if made.size == 1 and d is not None:
         made = np.full(d, made.item())
@@ -264,7 +264,7 @@ def _chosen(measures: Any, read: Recursion, setup: _Setup) -> dict[str, tuple[li
         check_measures(read.method, _with_numbers(read.hyper), measure := get_measure(one))
         try:
             made = measure(read._state(), MeasureWorld(lam=setup.spectrum, mixing=LAM_W, noisy=False), constant)
-        except (AttributeError, TypeError):
+        except AttributeError, TypeError:
             if given is None:
                 continue  # the state has no such field, or it is shared
             raise Unsupported(

@@ -16,7 +16,6 @@ import math
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property, partial
-from typing import TypeAlias, TypeVar
 
 import numpy as np
 
@@ -33,13 +32,12 @@ with later():
 
 # A curvature, a share and a mixing at which different steps have different matrices.
 GENERIC = (1 / math.pi, 1 / math.e, math.log(2))
-Entry: TypeAlias = "float | np.ndarray | sp.Expr"  # of a matrix; an array has one value for each curvature
+type Entry = float | np.ndarray | sp.Expr  # of a matrix; an array has one value for each curvature
 Rows = list[list[Entry]]
 Noisy = tuple[np.ndarray, np.ndarray]  # the matrix of some steps, and the covariance that they add
-Steps = TypeVar("Steps")
 
 
-def doubled(joined: Callable[[Steps, Steps], Steps], steps: Steps, count: int) -> Steps:
+def doubled[Steps](joined: Callable[[Steps, Steps], Steps], steps: Steps, count: int) -> Steps:
     """So many of these steps in a row, by at most 2 log2(count) joins of an earlier and a later part."""
     if count == 1:
         return steps

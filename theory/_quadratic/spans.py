@@ -11,9 +11,7 @@ import operator
 from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partialmethod
-from typing import Generic, NoReturn, TypeVar
-
-Step = TypeVar("Step")
+from typing import NoReturn
 
 
 class _StepsDiffer(Exception):
@@ -86,14 +84,14 @@ for _name in ("float", "index", "array", "hash", "str", "repr"):
 
 
 @dataclass(frozen=True)
-class Rounds(Generic[Step]):
+class Rounds[Step]:
     """Equal rounds.  ``stretches`` has the steps of one round, each with its number of repeats."""
 
     stretches: list[tuple[Step, int]]
     count: int
 
 
-def rounds_of_run(read: Callable[[Times | int], Step], steps: int, period: int = 1) -> list[Rounds[Step]]:
+def rounds_of_run[Step](read: Callable[[Times | int], Step], steps: int, period: int = 1) -> list[Rounds[Step]]:
     """What ``read(t)`` gives for ``t < steps``.
 
     ``period`` is a guess at the length of a round, which saves some readings.
@@ -117,7 +115,7 @@ def rounds_of_run(read: Callable[[Times | int], Step], steps: int, period: int =
     return run
 
 
-def _stretches(read: Callable[[Times | int], Step], times: Times) -> list[tuple[Step, int]]:
+def _stretches[Step](read: Callable[[Times | int], Step], times: Times) -> list[tuple[Step, int]]:
     stretches: list[tuple[Step, int]] = []
     end = times.first + times.length
     while times.first < end:
@@ -131,10 +129,10 @@ def _stretches(read: Callable[[Times | int], Step], times: Times) -> list[tuple[
     return stretches
 
 
-def _read(read: Callable[[Times | int], Step], times: Times) -> Step:
+def _read[Step](read: Callable[[Times | int], Step], times: Times) -> Step:
     if times.length == times.rounds == 1:
         return read(times.first)
     try:
         return read(times)
-    except (TypeError, AttributeError):  # an error that does not come from the times is raised again at a single time
+    except TypeError, AttributeError:  # an error that does not come from the times is raised again at a single time
         times.cut()

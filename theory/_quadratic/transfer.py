@@ -439,7 +439,7 @@ def _share(compressor: Any) -> Any:
         )
     try:
         share = float(name)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(
             f"compressor must be 'identity', a number in (0, 1] or a symbol, not {compressor!r}."
         ) from None

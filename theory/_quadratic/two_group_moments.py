@@ -298,7 +298,7 @@ class HalvesMoments:
         world = _Halves(self, noisy=False)
         try:
             energy = measure(state, world, self._numbers(self.run.constant_hyper))
-        except (AttributeError, TypeError):
+        except AttributeError, TypeError:
             energy = None
         if not isinstance(energy, Energy):
             raise Unsupported("exact moments need a measure that is a sum of squares of linear forms.")

@@ -77,4 +77,4 @@ class ConeProgram(NamedTuple):
         duals = [np.atleast_1d(constraint.dual_value) for constraint in linear]
         for constraint, k in zip(matrices, self.orders, strict=True):
             duals.append(np.atleast_2d(constraint.dual_value)[triangle(k)] * off_diagonal(k, SQRT2))
-        return x.value, np.concatenate(duals), status
+        return np.asarray(x.value), np.concatenate(duals), status

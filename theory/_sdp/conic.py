@@ -13,7 +13,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import cache, cached_property
-from typing import NamedTuple, TypeAlias, TypeVar, cast
+from typing import NamedTuple, cast
 
 import numpy as np
 import scipy.sparse as sp
@@ -24,8 +24,7 @@ from verify_rates.theory._sdp.rows import Row, RowKind, as_row
 MAX_DENSE_ENTRIES = 500_000  # entries up to which the overhead of sparse arrays costs more than zeros do
 MIN_SPARSE_ORDER = 12  # order of a Gram matrix from which a sparse form of the problem is worth having
 
-Matrix: TypeAlias = np.ndarray | sp.csr_array  # dense or sparse, whichever is quicker
-T = TypeVar("T")
+type Matrix = np.ndarray | sp.csr_array  # dense or sparse, whichever is quicker
 
 
 class Minimum(NamedTuple):
@@ -55,7 +54,7 @@ class Conic:
     scales: np.ndarray  # (rows,) divide the multipliers of the scaled rows by these to get those in own units
     _cache: dict[object, object] = field(default_factory=dict, init=False, repr=False, compare=False)
 
-    def once(self, build: Callable[[Conic], T]) -> T:
+    def once[T](self, build: Callable[[Conic], T]) -> T:
         """``build(self)``, computed on first use.  A solver keeps its form of the arrays here."""
         if build not in self._cache:
             self._cache[build] = build(self)

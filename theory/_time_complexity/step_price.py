@@ -183,7 +183,8 @@ class Network:
 
     def bytes_share(self, delta: float) -> float:
         """The size of one message with its indices, as a share of a whole vector."""
-        costs = asked(_BuiltIn("gd"), **self.sending({SHARE: delta}) | {"collective": None}).costs
+        on_one_link: dict = self.sending({SHARE: delta}) | {"collective": None}
+        costs = asked(_BuiltIn("gd"), **on_one_link).costs
         return costs.message_bits / costs.dense_bits
 
     def charged(self, method: str | Method, settings: Mapping[str, float]) -> list[str]:
@@ -252,7 +253,7 @@ class Network:
 
     def _with_compressor(self, compressor: str | Compressor | None) -> dict[str, Any]:
         value_bits = self.given.get("value_bits") if compressor else None
-        given = self.given | {"compressor": compressor, "bytes_share": None, "value_bits": value_bits}
+        given: dict = self.given | {"compressor": compressor, "bytes_share": None, "value_bits": value_bits}
         if compressor is None and "encode" in given:
             given["encode"] = without_time(given["encode"])
         return given

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from fractions import Fraction
 from os import PathLike
-from typing import TYPE_CHECKING, Any, TypeAlias
+from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
     import networkx as nx
@@ -19,12 +19,12 @@ if TYPE_CHECKING:
 
 INSTANT = 1e30  # bit/s; a link on which sending takes no time
 
-Number: TypeAlias = float | Fraction  # a fraction in an exact question
-Amount: TypeAlias = Number | Decimal | str  # in SI units, or a text such as "50ms"
-Times: TypeAlias = Amount | Sequence[Amount]  # one for all workers, or one for each
-Size: TypeAlias = "Amount | Model"
-LinkValue: TypeAlias = "Amount | np.ndarray | Sequence[Sequence[float]]"  # one for all links, or from row to column
-CompressorSpec: TypeAlias = "str | Compressor | None"
-TopologySpec: TypeAlias = "str | Topology | Switching | nx.Graph | np.ndarray | Sequence[tuple[int, int]] | None"
-Available: TypeAlias = "float | str | PathLike[str] | Sequence[object] | np.ndarray | Mapping[Any, object]"
-Buckets: TypeAlias = int | str | Sequence[Amount]  # their number, the size of a full one, or each size
+type Number = float | Fraction  # a fraction in an exact question
+type Amount = Number | Decimal | str  # in SI units, or a text such as "50ms"
+type Times = Amount | Sequence[Amount]  # one for all workers, or one for each
+type Size = Amount | Model
+type LinkValue = Amount | np.ndarray | Sequence[Sequence[float]]  # one for all links, or from row to column
+type CompressorSpec = str | Compressor | None
+type TopologySpec = str | Topology | Switching | nx.Graph | np.ndarray | Sequence[tuple[int, int]] | None
+type Available = float | str | PathLike[str] | Sequence[object] | np.ndarray | Mapping[Any, object]
+type Buckets = int | str | Sequence[Amount]  # their number, the size of a full one, or each size

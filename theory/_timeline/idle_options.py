@@ -41,7 +41,7 @@ def refuse_idle_exchange(method: Method, hyper: Hyper, given: Mapping[str, objec
         short = short_round(method, steady._asdict())
         link: dict = {"compute": 1, "latency": 0, "bandwidth": 8, "size": 4}
         idle = list(idle_options(asked(method, short.hyper if short else steady, **link | options)))
-    except (UsageError, Unsupported):
+    except UsageError, Unsupported:
         return
     for name, lack in idle:
         raise UsageError(f"{method.name} {lack}; leave {name} out, or take a method that uses it.")

@@ -93,7 +93,7 @@ def _pareto(least: Any, tail: Any) -> Durations:
 def _positive(text: Any, name: str) -> float:
     try:
         value = float(text)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         value = math.nan
     if not (math.isfinite(value) and value >= 0):
         raise UsageError(f"{name} must be a finite number of at least 0, not {text!r}.")

@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -32,7 +32,6 @@ LEAST = {"H": 1, "tau": 0}
 FAR = ({"H": 13, "tau": 17}, {"H": 60, "tau": 5})  # the pattern must hold here too
 SMALL = 3  # so many of the least values of a letter may be special
 MOST_TASKS = 500  # in a longer round, listing the cycles takes longer than finding the slowest one
-Amount = TypeVar("Amount")
 
 
 class Edge(NamedTuple):
@@ -67,7 +66,9 @@ class LetteredRound:
     slopes: Mapping[str, tuple[Fraction, ...]]
     least: Mapping[str, int]
 
-    def counts(self, values: Mapping[str, Amount], kind: type = Fraction) -> tuple[Amount, list[Amount], list[Amount]]:
+    def counts[Amount](
+        self, values: Mapping[str, Amount], kind: type = Fraction
+    ) -> tuple[Amount, list[Amount], list[Amount]]:
         """The steps, the copies of each task and the tokens of each edge, at numbers, arrays or symbols."""
         counts = [kind(count) for count in self.constant]
         for name, slopes in self.slopes.items():

@@ -272,10 +272,12 @@ def traffic_in(rounds: Rounds, method: Method, hyper: Hyper, **arguments: Any) -
 
     def of_count(count: int) -> Traffic:
         own = h._replace(**{name: count / n}) if name else h
-        return traffic(method, own, **arguments | {"sampled": count if count < n else None})
+        of_sample: dict = arguments | {"sampled": count if count < n else None}
+        return traffic(method, own, **of_sample)
 
     if rounds.own_coin:
-        return traffic(method, h._replace(**{name: rounds.own_coin}), **arguments | {"sampled": None})
+        of_all: dict = arguments | {"sampled": None}
+        return traffic(method, h._replace(**{name: rounds.own_coin}), **of_all)
     if rounds.size and not rounds.is_asynchronous:
         return of_count(rounds.size)
     found = rounds.timing

@@ -164,7 +164,7 @@ class Setting:
         try:
             method = self.method
             return messages_in(method.program, method.hypers(**self.data["hyper"]), kept=method.start) if method else {}
-        except (Untraceable, UsageError):
+        except Untraceable, UsageError:
             return {}
 
     def blocks(self) -> Iterator[Block]:
@@ -208,7 +208,7 @@ class Setting:
             names = names._replace(drawn=symbol(size) if isinstance(size, str) else as_typed(size))
         try:
             rule = _rule(self.method, data["hyper"], self.statement.noisy, names) if self.method else []
-        except (Untraceable, UsageError):
+        except Untraceable, UsageError:
             rule = []
         opening = ("Consider the method ", Verbatim(title or data["method"]), self._values(str(Latex.of(rule))))
         yield Paragraph(*opening, r". Its step $t = 0, 1, \dots$ is" if rule else ".")

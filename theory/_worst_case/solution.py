@@ -290,7 +290,7 @@ def _of_chain(program: Program) -> Solved | None:
         return None
     try:
         chain = potential_of(replace(question, solver=DEFAULT_SOLVER))
-    except (UsageError, Unsupported):
+    except UsageError, Unsupported:
         return None
     low, z = run
     top = Bound((chain.upper - conic.offset) / conic.unit, chain.rigorous)

@@ -278,7 +278,7 @@ def _clipped(start: float, floor: float) -> Found:
     return rate_within("co2", hyper, "grad_clipped_entries(c=2)", start, floor, n=8, zeta2_sup=1, G2=100, d=10)
 
 
-ORDER = {  # SlowMo's corollary at L = 1, scaled to every L
+ORDER: dict = {  # SlowMo's corollary at L = 1, scaled to every L
     "method": "co2",
     "bound": "O((L*F0 + sigma2 + zeta2_sup)*(1/sqrt(n*N) + n*H**2/N))",
     "lets": {"gamma": "(1-beta)/(alpha*L)*sqrt(n/N)"},

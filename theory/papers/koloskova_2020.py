@@ -66,7 +66,7 @@ def _premises(L: int) -> dict[str, bool]:
     return {
         "W is symmetric and doubly stochastic, with a spectral gap": bool(is_stochastic and gap > 0),
         "every f_i is L-smooth": bool((abs(np.diff(gradients)) <= L * np.diff(points) + AT_REST).all()),
-        "gradients are bounded everywhere": abs(gradients).max() <= LARGEST_SLOPE,
+        "gradients are bounded everywhere": bool(abs(gradients).max() <= LARGEST_SLOPE),
         "f has a minimiser, and the run starts there": starts_level and np.diff(gradients).min() >= 0,
         "the consensus step is the theorem's": math.isclose(step, MIXING_STEP),
         "N - 1 >= 64*n*L^2": _steps(L) - 1 >= 64 * WORKERS * L**2,

@@ -221,7 +221,7 @@ def existence(graph: str, share: float, seed: int, n: int = SIZE) -> Found:
     Ls = matchings(graph_of(graph, n))
     p = np.minimum(1.0, share * np.random.default_rng([seed, 5]).uniform(0.2, 1.8, len(Ls)))
     eigenvalues = np.linalg.eigvalsh(sum(q * L for q, L in zip(p, Ls, strict=True)))
-    noise = _norm(sum(q * (1 - q) * L for q, L in zip(p, Ls, strict=True)))
+    noise = _norm(np.sum([q * (1 - q) * L for q, L in zip(p, Ls, strict=True)], axis=0))
     curvature = eigenvalues[-1] ** 2 + 2 * noise
     measured = rho_of(Ls, p, eigenvalues[1] / curvature)
     return Found.exact(measured, 1 - eigenvalues[1] ** 2 / curvature, proves=True)
@@ -348,7 +348,7 @@ def alpha_sdp(Ls: Sequence[np.ndarray], p: np.ndarray) -> tuple[float, float]:
     rho is minimised with beta >= alpha^2 in the place of alpha^2.
     """
     n = len(Ls[0])
-    mean = sum(q * L for q, L in zip(p, Ls, strict=True))
+    mean = np.sum([q * L for q, L in zip(p, Ls, strict=True)], axis=0)
     spread = sum(q * (1 - q) * L for q, L in zip(p, Ls, strict=True))
     alpha, beta, rho = cp.Variable(), cp.Variable(), cp.Variable()
     left = np.eye(n) - np.ones((n, n)) / n - 2 * alpha * mean + beta * (mean @ mean + 2 * spread)
@@ -452,7 +452,8 @@ def expected_grad_norm(problem: Any, mixed: list[tuple[float, np.ndarray]], gamm
         found.append(float(np.trace(slope @ S @ slope.T) + 2 * offset @ slope @ m + offset @ offset))
         cross = np.outer(step @ m, drift)
         S, m = step @ S @ step.T + cross + cross.T + np.outer(drift, drift) + noise, step @ m + drift
-        S, m = sum(q * W @ S @ W.T for q, W in wide), sum(q * W @ m for q, W in wide)
+        S = sum((q * W @ S @ W.T for q, W in wide), np.zeros_like(S))
+        m = sum((q * W @ m for q, W in wide), np.zeros_like(m))
     return np.array(found)
 
 
@@ -514,7 +515,7 @@ def _of_the_class(mixed: list[tuple[float, np.ndarray]], values: Mapping[str, fl
             sigma2=values["sigma2"],
             zeta2_sup=values["zeta2_sup"],
         )
-    except (UsageError, Unsupported):
+    except UsageError, Unsupported:
         return math.inf
     return answer.bound(int(values["N"]))
 

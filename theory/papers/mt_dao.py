@@ -256,7 +256,7 @@ def consensus(lam: float, zeta2: float, sigma2: float, steps: int, text: str = "
     total = dissimilar = 0.0
     for _ in range(steps):
         dissimilar += lam**2 * P[0, 0] + 2 * lam * zeta2 * m[0] + zeta2 + sigma2
-        P = sum(
+        moments = [
             w
             * (
                 A @ P @ A.T
@@ -264,8 +264,9 @@ def consensus(lam: float, zeta2: float, sigma2: float, steps: int, text: str = "
                 + sigma2 * np.outer(B, B)
             )
             for w, A, b, B in parts
-        )
-        m = sum(w * (A @ m + b) for w, A, b, _ in parts)
+        ]
+        P = np.sum(moments, axis=0)
+        m = np.sum([w * (A @ m + b) for w, A, b, _ in parts], axis=0)
         total += P[0, 0]
     value, said = total / (GAMMA**2 * dissimilar), number({"PSI": PSI, "PSI_FULL": PSI_FULL}[text], letters)
     return Found.exact(

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import NamedTuple, cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
@@ -193,5 +193,5 @@ def equal_finish(n: int, seed: int, B: float = 2.0) -> Found:
     program.solve(solver=cp.CLARABEL)
     if program.status != cp.OPTIMAL:
         raise ArithmeticError(f"the conic solver ended with {program.status}")
-    off = max(abs(ours - program.value) / ours, max(finish) / min(finish) - 1, sum(bands) / B - 1)
+    off = max(abs(ours - cast(float, program.value)) / ours, max(finish) / min(finish) - 1, sum(bands) / B - 1)
     return Found.exact(off, KKT_RTOL, message=f"water-filling {ours:.9g} s, conic solver {program.value:.9g} s")

@@ -152,7 +152,7 @@ def _without_idle_copies(steps: list[Step]) -> list[Step]:
     return [Step(*({k: terms for k, terms in updates.items() if k not in idle} for updates in step)) for step in steps]
 
 
-def _independent(vectors: np.ndarray, sizes: Sequence[float]) -> Iterator[int]:
+def _independent(vectors: np.ndarray, sizes: Sequence[float] | np.ndarray) -> Iterator[int]:
     """The numbers of the vectors that the earlier ones do not span."""
     left = vectors.copy()
     for k, size in enumerate(sizes):

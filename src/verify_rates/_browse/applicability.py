@@ -89,7 +89,8 @@ def how_it_runs(method: Method) -> str:
 def _worst_case(method: Method) -> str:
     sample, problem = _small(method)
     if not {"each", "sample"}.isdisjoint(_words(method)):
-        solve.worst_case(method, sample, steps=1, **problem | {"n": 4})
+        of_four: dict = problem | {"n": 4}
+        solve.worst_case(method, sample, steps=1, **of_four)
         return (
             "all operations of the step are supported, for a given number of workers; "
             "it is an upper bound in expectation"

@@ -294,7 +294,7 @@ def catalogue(kind: str, *modules: ModuleType) -> list[Row]:
 def source_of(thing: Any) -> str:
     try:
         return inspect.getsource(thing)
-    except (OSError, TypeError):
+    except OSError, TypeError:
         return ""
 
 

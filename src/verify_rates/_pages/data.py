@@ -226,7 +226,7 @@ def _number(value: Any) -> float | None:
     """Read a number or a text such as "1/3".  Return None for anything else."""
     try:
         return None if isinstance(value, bool) else float(Fraction(value))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
 
 

@@ -436,7 +436,7 @@ def _picture(claim: Claim, check: Check) -> str:
             caption = "Both sides of the bound, for shorter runs too."
         else:
             return ""
-    except (Unsupported, UsageError):
+    except Unsupported, UsageError:
         return ""
     return embedded(figure, caption)
 

@@ -74,8 +74,8 @@ def style(venue: str = "neurips", wide: bool = False, height: float = 0.62) -> d
 
 def context(settings: Mapping[str, object]) -> AbstractContextManager[None]:
     """Apply a style temporarily, on top of matplotlib's defaults instead of the user's settings."""
-    everything: dict[Any, Any] = {**mpl.rcParamsDefault, "backend": mpl.rcParams["backend"]}
-    return mpl.rc_context(everything | dict(settings))
+    everything: dict[Any, Any] = {**mpl.rcParamsDefault, "backend": mpl.rcParams["backend"], **settings}
+    return mpl.rc_context(everything)
 
 
 def check_label(label: str) -> None:

@@ -5,17 +5,15 @@ from __future__ import annotations
 import html
 import os
 import re
-from typing import TypeVar, cast
+from typing import cast
 
 # The start of a path that leaves the working folder.  Only the disk can tell its end, since names may have spaces.
 _ROOT = re.compile(r"""(?<![^\s=:,;|>(\['"`])(?:(?:~|\.\.|[A-Za-z]:)[/\\]+|/|\\\\[\w.-]+\\)(?![/\s])""")
 _FOLDER = re.compile(r"""[^/\\\n]{1,255}[/\\]+(?=[^\s,;)<'"/\\])""")
 _MODULE_HASH = re.compile(r"(?<=verify_rates_user)_[0-9a-f]{16}")  # of a file's path; it would confirm a guess
 
-Data = TypeVar("Data")
 
-
-def without_folders(data: Data) -> Data:
+def without_folders[Data](data: Data) -> Data:
     """Return a text or JSON data with each path cut to its last name.  Files of one name get numbered folders.
 
     >>> without_folders({"problem": f"logistic(data={os.__file__})", "bound": "L /var/n"})

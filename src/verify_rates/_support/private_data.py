@@ -13,7 +13,7 @@ import os
 import re
 from collections.abc import Iterator, Mapping
 from numbers import Real
-from typing import TypeVar, cast
+from typing import cast
 
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lazy_imports import later
@@ -26,15 +26,13 @@ SAMPLE_OPTIONS = ("data", "held_out")  # of a problem
 CHECKSUM_DIGITS = 12
 _NAME_OF_SAMPLES = re.compile(rf"[\d,]+ rows with the checksum [0-9a-f]{{{CHECKSUM_DIGITS}}}")
 
-Record = TypeVar("Record")
 
-
-def for_others(record: Record) -> Record:
+def for_others[Record](record: Record) -> Record:
     """Return it as JSON data, with neither samples nor the folders of this machine."""
     return cast(Record, without_folders(plain(without_samples(record))))
 
 
-def without_samples(record: Record) -> Record:
+def without_samples[Record](record: Record) -> Record:
     """Return a copy in which every problem names its samples.  A problem is a dict with a ``name``, at any depth.
 
     >>> without_samples([{"name": "ridge", "data": ([[1, 2], [3, 4]], [0, 1]), "held_out": 0.2}])
@@ -88,7 +86,7 @@ def _arrays_in(samples: object) -> Iterator[np.ndarray]:
         return
     try:
         yield np.asarray(samples, dtype=float)
-    except (TypeError, ValueError):  # the labels or some columns are words
+    except TypeError, ValueError:  # the labels or some columns are words
         yield np.asarray(samples, dtype=object).astype(str)
 
 

@@ -4,15 +4,13 @@ import inspect
 from collections.abc import Callable, Sequence
 from inspect import Parameter, Signature
 from itertools import takewhile
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from verify_rates.errors import UsageError
 
 _BY_POSITION = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 _COLLECTING = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 _SHORT = {"bw": "bandwidth", "lat": "latency"}
-
-Result = TypeVar("Result")
 
 
 class Passing(NamedTuple):
@@ -21,7 +19,7 @@ class Passing(NamedTuple):
     positions: Sequence[str]
     keywords: dict[str, str]
 
-    def call(self, function: Callable[..., Result], **arguments: object) -> Result:
+    def call[Result](self, function: Callable[..., Result], **arguments: object) -> Result:
         named = {keyword: arguments[name] for keyword, name in self.keywords.items()}
         return function(*[arguments[name] for name in self.positions], **named)
 
@@ -72,7 +70,7 @@ def require_arguments(what: str, function: Callable[..., object], *names: str, b
     """
     try:
         signature = inspect.signature(function, follow_wrapped=False)  # a decorator may supply arguments
-    except (TypeError, ValueError):  # compiled functions may have none
+    except TypeError, ValueError:  # compiled functions may have none
         return
     try:
         if by_name:
@@ -99,5 +97,5 @@ def _signature(function: Callable[..., object]) -> Signature | None:
         outer = inspect.signature(function, follow_wrapped=False)
         passes_on = any(one.kind is Parameter.VAR_POSITIONAL for one in outer.parameters.values())
         return inspect.signature(function) if passes_on else outer
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None

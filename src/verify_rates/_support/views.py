@@ -9,7 +9,7 @@ import html
 from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Protocol, TypedDict, Unpack
 
 from verify_rates._support.calls import public_call
 
@@ -17,8 +17,6 @@ if TYPE_CHECKING:
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
     from matplotlib.typing import ColorType
-
-View = TypeVar("View")
 
 
 class Printer(Protocol):
@@ -139,7 +137,7 @@ class Typeset:
         return cell(self)
 
 
-def _viewer(folder: str, table: str, result: object) -> Callable[..., View]:
+def _viewer[View](folder: str, table: str, result: object) -> Callable[..., View]:
     """The function that the table lists for the class of the result, or for its nearest base."""
     viewers = getattr(import_module(f"verify_rates.{folder}"), table)
     listed = next(kind.__name__ for kind in type(result).__mro__ if kind.__name__ in viewers)

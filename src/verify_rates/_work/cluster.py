@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
-from typing import TYPE_CHECKING, TypeAlias, TypeVar
+from typing import TYPE_CHECKING
 
 from verify_rates._support.extras import optional
 from verify_rates._support.lazy_imports import later
@@ -24,7 +24,7 @@ with later():
 if TYPE_CHECKING:
     from distributed.deploy import Cluster
 
-Scheduler: TypeAlias = "str | distributed.Client | Cluster | None"
+type Scheduler = str | distributed.Client | Cluster | None
 
 PATIENCE = 3600.0  # seconds without any worker; a cluster that starts them on demand may wait in a batch queue
 _SILENCE = 10.0  # seconds of such a wait before the user is told; a killed worker restarts within a few
@@ -32,9 +32,6 @@ _GREETING = 3.0  # seconds in which a scheduler must answer, if the work can do 
 _POLL = 0.05  # seconds between two looks for results
 _ROLL_CALL = 1.0  # seconds between two counts of the workers
 _MISSING = "missing"
-Task = TypeVar("Task")
-Common = TypeVar("Common")
-Answer = TypeVar("Answer")
 
 # The user's clients and clusters by their addresses.  Only they know their security.
 _given: weakref.WeakValueDictionary[str, distributed.Client | Cluster] = weakref.WeakValueDictionary()
@@ -66,7 +63,7 @@ def _client_for(address: str, **options: float) -> AbstractContextManager[distri
         raise ValueError("it uses TLS, so give its client, or name the certificates in dask's settings") from None
 
 
-def on_cluster(
+def on_cluster[Task, Common, Answer](
     work: Callable[[Task, Common], Answer], tasks: Sequence[Task], common: Common, address: str, files: Sequence[str]
 ) -> Iterator[tuple[Task, Answer | None]]:
     """Yield ``(task, work(task, common))`` as the tasks finish; the answer is None for a task that kills its worker.
@@ -80,7 +77,7 @@ def on_cluster(
     with connection as client:
         try:
             yield from _answers(client, work, tasks, common, files)
-        except (CancelledError, distributed.comm.CommClosedError):
+        except CancelledError, distributed.comm.CommClosedError:
             raise _lost(address) from None
         except Exception:  # the error of a closed client has another class in each version of dask
             if _is_running(client):  # the task's own error
@@ -93,7 +90,7 @@ def is_open(address: str) -> bool:
     try:
         with _client_for(address, timeout=_GREETING):
             return True
-    except (ImportError, OSError, ValueError):  # a result may be read where dask is not installed
+    except ImportError, OSError, ValueError:  # a result may be read where dask is not installed
         return False
 
 
@@ -107,7 +104,7 @@ def _lost(address: str) -> UsageError:
     )
 
 
-def _answers(
+def _answers[Task, Common, Answer](
     client: distributed.Client,
     work: Callable[[Task, Common], Answer],
     tasks: Sequence[Task],
@@ -149,7 +146,7 @@ def _answers(
             yield task, None
 
 
-def _itself(common: Common) -> Common:
+def _itself[Common](common: Common) -> Common:
     return common
 
 

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
-from typing import TypeVar, cast
+from typing import cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import stage
@@ -23,11 +23,9 @@ with later():
 WORTH_PROCESSES = 2.5  # seconds; a new process needs about two for its imports, its data and its kernels
 LARGE_MODEL = 4  # times as long, since each process also imports PyTorch and holds a copy of the data
 WARM_START = 0.2  # the share of that time which a running process needs, to receive the data
-Item = TypeVar("Item")
-Answer = TypeVar("Answer")
 
 
-def shared_out(
+def shared_out[Item, Answer](
     work: Callable[[Item], Answer],
     items: Sequence[Item],
     jobs: int,
@@ -69,7 +67,7 @@ class Pool:
         tell("going on here, since the dask cluster is closed")
         return replace(self, scheduler=None)
 
-    def map(
+    def map[Item, Answer](
         self, work: Callable[[Item], Answer], items: Sequence[Item], stages: Sequence[str] = ()
     ) -> Iterator[tuple[int, Answer]]:
         """Yield the number of each item with its answer, as they finish.  ``stages`` name the items on the bar."""
@@ -82,7 +80,9 @@ class Pool:
             yield number, answer
         yield from answers  # none is left, but processes that are cut off before their end are killed
 
-    def _answers(self, work: Callable[[Item], Answer], items: Sequence[Item]) -> Iterator[tuple[int, Answer]]:
+    def _answers[Item, Answer](
+        self, work: Callable[[Item], Answer], items: Sequence[Item]
+    ) -> Iterator[tuple[int, Answer]]:
         seconds: list[float] = []
         for done, item in enumerate(items):
             left = len(items) - done
@@ -105,5 +105,5 @@ class Pool:
         return sum(seconds) > start and left * seconds[-1] / 2 > start
 
 
-def _on_item(work: Callable[[Item], Answer], numbered: tuple[int, Item]) -> Answer:
+def _on_item[Item, Answer](work: Callable[[Item], Answer], numbered: tuple[int, Item]) -> Answer:
     return work(numbered[1])

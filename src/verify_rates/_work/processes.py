@@ -13,7 +13,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures.process import BrokenProcessPool
 from dataclasses import dataclass, field
 from logging.handlers import BufferingHandler
-from typing import TypeAlias, TypeVar
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.limits import free_memory
@@ -34,9 +33,7 @@ IDLE = 300  # seconds without work after which a process ends
 OWN_MEMORY = 400e6  # bytes of a process with its imports and kernels
 WATCH = 0.5  # seconds between two looks of a worker at its parent
 
-Task = TypeVar("Task")
-Answer = TypeVar("Answer")
-Reply: TypeAlias = bytes | Declined | None  # None if the process was killed
+type Reply = bytes | Declined | None  # None if the process was killed
 
 
 @dataclass
@@ -61,7 +58,7 @@ def tell(sentence: str) -> None:
     logging.getLogger("verify_rates").warning("verify-rates: %s.", sentence)
 
 
-def side_by_side(
+def side_by_side[Task, Answer](
     work: Callable[[Task], Answer],
     tasks: Sequence[Task],
     jobs: int,
@@ -99,7 +96,7 @@ def side_by_side(
         yield task, done_here(work, task)
 
 
-def _packed(
+def _packed[Task, Answer](
     work: Callable[[Task], Answer], tasks: Sequence[Task], code: Sequence[str], names: Iterable[str], is_local: bool
 ) -> tuple[list[Parcel], SharedArrays]:
     try:

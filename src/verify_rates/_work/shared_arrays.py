@@ -12,7 +12,7 @@ import sys
 import types
 import zlib
 from dataclasses import dataclass, field
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._caching.copies import Packer, Recipe
@@ -45,7 +45,7 @@ class Place(NamedTuple):
     is_writable: bool
 
 
-Blocks: TypeAlias = dict[int, Block]
+type Blocks = dict[int, Block]
 
 
 @dataclass

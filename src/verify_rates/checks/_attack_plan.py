@@ -187,5 +187,5 @@ def _read(file: Path) -> Attack | None:
     """What an earlier attack left; None where there is nothing to read."""
     try:
         return Attack.from_json(json.loads(file.read_text()))
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None

@@ -34,7 +34,7 @@ def missing_assumption(claim: Claim, witness: Json, evidence: Callable[[Claim], 
     for words, typed, narrower in _violated(claim, witness):
         try:
             survives = judge(narrower, evidence(narrower)) in PASSES
-        except (Unsupported, UsageError):
+        except Unsupported, UsageError:
             continue
         if survives:
             return f"With {words} ({typed}) no counterexample was found: does the source assume that?"

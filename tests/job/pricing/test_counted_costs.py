@@ -193,7 +193,7 @@ def test_no_method_of_the_catalogue_is_accused(name):
             parts["compressor"] = "randk:4" if "masked" in words else compressor
         try:
             runs = runs_of(name, hyper=hyper, **parts, **options)
-        except (vr.UsageError, vr.Unsupported):  # it needs a sum, or a regular graph
+        except vr.UsageError, vr.Unsupported:  # it needs a sum, or a regular graph
             continue
         assert costs.find_fault(runs) == ""
 

@@ -124,7 +124,7 @@ def best_bounds(fields):
             bounds = list(solve(rate, *program_of(rate, sums, new)))
         except Refused as why:
             return Admitted([], refusals | {str(why)}, set())
-        except (ValueError, TypeError, LookupError, ZeroDivisionError):
+        except ValueError, TypeError, LookupError, ZeroDivisionError:
             if not refusals:
                 raise
             return Admitted([], refusals, set())  # the code behind a guard relies on it

@@ -84,7 +84,7 @@ def accepted_options(name):
         options = {option: OPTIONS[option] for option in chosen}
         try:
             yield options, model(name, **options)
-        except (vr.UsageError, vr.Unsupported):
+        except vr.UsageError, vr.Unsupported:
             continue
 
 

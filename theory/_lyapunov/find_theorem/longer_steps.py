@@ -60,7 +60,7 @@ def lengthen_steps(finding: Finding, clock: Clock) -> Finding:
         try:
             with clock.limit(TIME_FOR_SLOPES):
                 candidates = _candidate_limits(variant, helpful)
-        except (NoProof, OutOfTime, Unsupported):
+        except NoProof, OutOfTime, Unsupported:
             continue
         # The longest come first.  A larger start is only worth limits that are longer than those without it.
         longer = list(itertools.takewhile(lambda limits: limits not in tried, candidates))

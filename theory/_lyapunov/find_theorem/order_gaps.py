@@ -180,7 +180,7 @@ def _compare_at(statement: RateStatement, point: Point, start_weight: float) -> 
         round = replace(round, question=replace(question, initial_value=1))
         shape = Bounds(round, statement.take).shape(cast(Fraction, scalar_of(statement.factor, values)))
         proof = RateProgram(round, shape, only_doubles=True).least(start_weight / float(start))
-    except (Unsupported, UsageError):
+    except Unsupported, UsageError:
         return None
 
     if proof is None or proof.of_start[Letter.D] > MAX_OTHER_TERM * of_initial_error:

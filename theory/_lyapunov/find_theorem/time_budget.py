@@ -18,7 +18,6 @@ import copy
 import enum
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
 
 from verify_rates._support.progress import doing
 from verify_rates.theory._closed_forms import work_budget
@@ -26,7 +25,6 @@ from verify_rates.theory._closed_forms.field import time_limit
 
 GAVE_UP = "gave up after"  # a reason with these words says that time was lacking
 RESERVE = 0.25  # of the total time
-Result = TypeVar("Result")
 
 
 class Stage(enum.StrEnum):
@@ -102,7 +100,7 @@ class Clock:
         """Return the clock for a further parameter.  It has the time that was left before the sharpening."""
         return self.with_reserve(at_least=self._whole_search._left_before_sharpening)
 
-    def refund_if_none(self, attempt: Callable[[], Result | None]) -> Result | None:
+    def refund_if_none[Result](self, attempt: Callable[[], Result | None]) -> Result | None:
         """Run an attempt and return its result.  If that is None, its time is given back."""
         before = work_budget.done()
         result = attempt()

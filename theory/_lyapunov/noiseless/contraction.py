@@ -181,7 +181,8 @@ class ChainedContraction(_CheckedWhenRead):
     def to_dict(self) -> dict:
         """Plain data, without the check."""
         answer = {name: value for name, value in vars(self).items() if name not in ("question", "search")}
-        return Contraction(**answer | {"check": None}).to_dict()
+        unchecked: dict = answer | {"check": None}
+        return Contraction(**unchecked).to_dict()
 
 
 def _of_long_round(search: LongContraction) -> Contraction:

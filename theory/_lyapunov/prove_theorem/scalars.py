@@ -17,7 +17,7 @@ import operator
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from fractions import Fraction
 from functools import lru_cache, reduce
-from typing import NoReturn, TypeAlias
+from typing import NoReturn
 
 import sympy as sp
 from flint import fmpq, fmpq_mpoly, fmpq_mpoly_ctx
@@ -29,7 +29,7 @@ from verify_rates.theory._symbolic.vectors.rationals import _InParameters, liter
 MAX_ELEVATION = 3  # the sign test raises the degree by up to this much, which brings the b_k nearer to the values
 Exponents = tuple[int, ...]  # a monomial: (2, -1) is u^2/v
 Laurent = dict[Exponents, fmpq]  # a polynomial in the variables and their inverses
-Scalar: TypeAlias = "RationalFunction | Fraction"
+type Scalar = RationalFunction | Fraction
 # It maps the operands a/b and c/d to the numerator and the denominator of the result.
 _Operation = Callable[[fmpq_mpoly, fmpq_mpoly, fmpq_mpoly, fmpq_mpoly], tuple[fmpq_mpoly, fmpq_mpoly]]
 

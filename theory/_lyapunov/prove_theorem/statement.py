@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 import sympy as sp
 
@@ -29,7 +29,6 @@ from verify_rates.theory._worst_case.question import Question
 STEP_SIZE = "gamma"
 # The constants of the server's compressor: their names in a statement, and their fields in ``Setting.downlink``.
 DOWNLINK_CONSTANTS = {"delta_down": "delta", "omega_down": "omega"}
-Value = TypeVar("Value")
 
 
 class NoProof(Exception):
@@ -54,7 +53,7 @@ class Parameter(NamedTuple):
     range: Range = Range.SHARE
     root: bool = False
 
-    def value(self, variable: Value) -> Value:
+    def value[Value](self, variable: Value) -> Value:
         """Return the value of the parameter, given that of the prover's variable."""
         u: sp.Expr = variable
         u = u**2 if self.root else u

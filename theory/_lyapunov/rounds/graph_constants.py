@@ -168,7 +168,7 @@ class Stochastic:
             gain = _above(arb(margin * response))
             try:
                 whole = scipy.linalg.solve_discrete_are(A / math.sqrt(fade), A / float(gain), outputs, -np.eye(self.n))
-            except (np.linalg.LinAlgError, ValueError):
+            except np.linalg.LinAlgError, ValueError:
                 continue
             if self._is_storage((whole + whole.T) / 2 - np.diag(scales**2), fade, scales, gain):
                 return gain

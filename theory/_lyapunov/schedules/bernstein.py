@@ -277,7 +277,7 @@ class PolynomialProgram:
         rows = np.vstack([block.reshape(-1, block.shape[-1]) for block in blocks])
         gain = -sum(price * self.solved.basis[self.numbers[unknown]] for unknown, price in cost.items())
         no_equations = np.zeros((0, rows.shape[1]))
-        program = Program(gain, rows, no_equations, [k for k in orders if k > 1])
+        program = Program(np.asarray(gain), rows, no_equations, [k for k in orders if k > 1])
         solution = in_doubles(program, ACCURACY)
         if solution.z is None:
             raise NoProof(f"the solver ended as {solution.status}")

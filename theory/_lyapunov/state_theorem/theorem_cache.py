@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._kernels.cache_keys import values_key
@@ -21,8 +20,6 @@ with later():
 
 VARIABLE = "VERIFY_RATES_KEEP_THEOREMS"
 TOPIC = "theorems"
-
-Data = TypeVar("Data")
 
 
 @dataclass(frozen=True)
@@ -40,7 +37,7 @@ class Shelf:
         """Keep it in place of an earlier one."""
         self.store.keep(self.key, theorem)
 
-    def text(self, certificate: object, name: str, write: Callable[[], Data]) -> Data:
+    def text[Data](self, certificate: object, name: str, write: Callable[[], Data]) -> Data:
         """A text that belongs to this certificate.  It is written at its first use."""
         return self.store.get([self.key, certificate, name], write)
 

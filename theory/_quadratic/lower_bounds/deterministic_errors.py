@@ -122,7 +122,7 @@ class Linear:
     def step(self, gammas: np.ndarray, is_odd: bool, t: Times | int) -> _Step:
         try:
             world, forms = self.stepped(_World(self.question, self.shapes, is_odd), gammas, t)
-        except (TypeError, ValueError):
+        except TypeError, ValueError:
             if not np.ndim(gammas):
                 raise
             alone = (self.step(gamma, is_odd, t) for gamma in gammas)  # the step needs its step size as a number

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 import numpy as np
 
@@ -24,7 +24,6 @@ from verify_rates.theory._quadratic.spans import Times, rounds_of_run
 OCTAVES = 40  # a run is followed for at most 2^40 rounds; beyond, doubles forget the progress of one
 MOST_READINGS = 64  # of the step function, for one round
 
-Step = TypeVar("Step")
 Stretch = tuple[np.ndarray, ...]  # some steps, as arrays (shapes, step sizes, rows, columns); the first is their matrix
 
 
@@ -51,7 +50,7 @@ class Question:
     mixing: float
     sampled: int | None
 
-    def round(self, read: Callable[[Times | int], Step]) -> list[tuple[Step, int]]:
+    def round[Step](self, read: Callable[[Times | int], Step]) -> list[tuple[Step, int]]:
         """The different steps of a round, each with its repeats.  Unsupported unless all rounds are alike."""
         unlike = Unsupported(f"the rounds of {self.method.name} differ, and an explicit worst case needs equal ones.")
         readings = iter(range(MOST_READINGS))

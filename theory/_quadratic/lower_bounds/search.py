@@ -169,7 +169,7 @@ class _Search:
             errors = self._errors(runs, powers[-1], 2**octave)
             above, rounds = _where(errors > eps, powers[-1], above), np.where(errors > eps, 2**octave, rounds)
             history.append(errors)
-            if 2**octave >= STAYS * max(rounds.min(), 1):
+            if 2**octave >= STAYS * max(int(rounds.min()), 1):
                 break
             powers.append(runs.joined(powers[-1], powers[-1] if octave else odd))
         leading = int(rounds.min())

@@ -27,7 +27,7 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cache
 from itertools import pairwise
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 from flint import arb, arb_mat
@@ -60,7 +60,6 @@ REGULARISATION = 2.0**-150
 MAX_RESIDUAL = 1e-20  # residuals below this share of the data are rounding
 
 Numbers = Sequence[float | Fraction]
-_Iterate = TypeVar("_Iterate", arb, arb_mat)
 
 
 @dataclass
@@ -196,7 +195,7 @@ class _Step(NamedTuple):
     f: arb_mat
 
 
-def _moved(values: list[_Iterate], changes: list[_Iterate], length: float) -> list[_Iterate]:
+def _moved[Iterate: (arb, arb_mat)](values: list[Iterate], changes: list[Iterate], length: float) -> list[Iterate]:
     return [value + length * change for value, change in zip(values, changes, strict=True)]
 
 

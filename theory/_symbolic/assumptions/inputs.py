@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
-from typing import TYPE_CHECKING, NamedTuple, SupportsFloat, TypeAlias, cast
+from typing import TYPE_CHECKING, NamedTuple, SupportsFloat, cast
 
 import numpy as np
 
@@ -50,9 +50,9 @@ with later():
 MAX_L = 1e100  # in double precision, with room for its powers
 MAX_DELAY = 10_000
 
-OneClass: TypeAlias = str | Sequence[object]  # a name, (name, L) or (name, L, mu)
-Functions: TypeAlias = OneClass | Mapping[str, OneClass]
-Compressors: TypeAlias = "str | Compressor | Mapping[str, SupportsFloat | None] | None"
+type OneClass = str | Sequence[object]  # a name, (name, L) or (name, L, mu)
+type Functions = OneClass | Mapping[str, OneClass]
+type Compressors = str | Compressor | Mapping[str, SupportsFloat | None] | None
 
 
 class CompressorClass(NamedTuple):

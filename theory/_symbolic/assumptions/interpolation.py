@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from fractions import Fraction
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:  # listing the classes must load no library
     import numpy as np
 
-Rows: TypeAlias = "np.ndarray"  # (points, dimension) of doubles, fractions or python-flint's balls
+type Rows = np.ndarray  # (points, dimension) of doubles, fractions or python-flint's balls
 Ratio = float | Fraction
-Inequalities: TypeAlias = "list[tuple[int, list[tuple[Rows, Rows]]]]"
-Rule: TypeAlias = "Callable[[Rows, Rows, int, Ratio], Inequalities]"
+type Inequalities = list[tuple[int, list[tuple[Rows, Rows]]]]
+type Rule = Callable[[Rows, Rows, int, Ratio], Inequalities]
 
 
 def smooth_strongly_convex(x: Rows, g: Rows, i: int, kappa: Ratio) -> Inequalities:

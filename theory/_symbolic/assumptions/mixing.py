@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fractions import Fraction
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 
@@ -15,7 +15,7 @@ from verify_rates.theory._symbolic.vectors.rationals import ZERO, exact, finite_
 with later():
     from verify_rates.solvers.topologies import get_topology
 
-Mixing: TypeAlias = Any  # a number, a pair, a matrix of any library, a topology or its name, or None
+type Mixing = Any  # a number, a pair, a matrix of any library, a topology or its name, or None
 Spectrum = tuple[Fraction, Fraction]  # the least and the largest eigenvalue on deviations
 # A float that is this near to a fraction of small denominator is that fraction: a few roundings.
 ROUNDINGS = 1e-14
@@ -92,7 +92,7 @@ def _checked(mixing: Mixing, n: int | None) -> np.ndarray:
     weights = mixing.W if hasattr(mixing, "W") else mixing
     try:
         W = np.array([[real(weight) for weight in row] for row in weights])
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError("a mixing matrix is made of real numbers.") from None
     if W.ndim != 2 or W.shape[0] != W.shape[1] or not len(W):
         raise UsageError(f"a mixing matrix is square, not of shape {W.shape}.")

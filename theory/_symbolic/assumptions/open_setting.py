@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
-from typing import TypeVar, cast
+from typing import cast
 
 from verify_rates.errors import Unsupported
 from verify_rates.theory._symbolic.assumptions.classes import get_class
@@ -16,13 +16,12 @@ from verify_rates.theory._symbolic.assumptions.letters import Letters
 from verify_rates.theory._symbolic.assumptions.setting import Downlink, Setting
 from verify_rates.theory._symbolic.assumptions.table import CONSTANTS, ROWS
 
-Value = TypeVar("Value")
 ADVERSARIES = ("delays", "coins")
 OF_THE_METHOD = ("tau", "stale", "d", "others")  # its hyper-parameters, its operators and its question state these
 IF_ABSENT = {"sigma2": 0, "mu": 0}  # a proof without them asks for no noisy gradient, and for no strong convexity
 
 
-def by_arguments(problem: Mapping[str, object], read: Callable[[str], Value]) -> dict[str, object]:
+def by_arguments[Value](problem: Mapping[str, object], read: Callable[[str], Value]) -> dict[str, object]:
     """A certificate's problem by the names of the table, with the value of each formula."""
     arguments: dict[str, object] = {}
     for name, entry in problem.items():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from fractions import Fraction
-from typing import Any, NamedTuple, TypeAlias, TypeGuard
+from typing import Any, NamedTuple, TypeGuard
 
 from verify_rates.errors import UsageError
 from verify_rates.solvers.measures import get_measure
@@ -25,10 +25,10 @@ class Fall(NamedTuple):
 
 
 # An item of a list is a condition, (condition, limit) or (measure, "==", value).
-Initial: TypeAlias = str | Measure | Fall | Sequence[Any]
+type Initial = str | Measure | Fall | Sequence[Any]
 
 
-Limited: TypeAlias = tuple[Any, Fraction | float]  # a scalar of the world that read it, and its limit
+type Limited = tuple[Any, Fraction | float]  # a scalar of the world that read it, and its limit
 
 
 def initial_values(initial: Initial, limit: object, states: list[State], world: World, hyper: Hyper) -> list[Limited]:

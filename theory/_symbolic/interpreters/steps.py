@@ -14,7 +14,7 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from fractions import Fraction
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.measures import MEASURES
@@ -24,11 +24,11 @@ from verify_rates.theory._symbolic.interpreters.mean_square import MeanSquareWor
 from verify_rates.theory._symbolic.interpreters.oracles import items_of
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Number
-from verify_rates.theory._symbolic.vectors.records import Hyper, Measure, State, Value, across_states
+from verify_rates.theory._symbolic.vectors.records import Hyper, Measure, State, across_states
 
 MAX_BRANCHES = 16  # of the coins of several steps that are spelled out; every branch has points of its own
 # A world of symbols, of a certificate or of a replay.  Each has the attributes script and tosses, and takes drawing.
-CoinWorld: TypeAlias = Any
+type CoinWorld = Any
 
 
 class Take(enum.StrEnum):
@@ -78,7 +78,7 @@ def run(method: Method, hyper: Hyper, world: CoinWorld, s: State, steps: int) ->
     return states
 
 
-def _ways(world: CoinWorld, compute: Callable[[], Value]) -> Iterator[tuple[Fraction, Value]]:
+def _ways[Value](world: CoinWorld, compute: Callable[[], Value]) -> Iterator[tuple[Fraction, Value]]:
     """The probability and the result of every way in which the shared coins can fall."""
     scripts: list[tuple[bool, ...]] = [()]
     while scripts:
@@ -137,7 +137,7 @@ def average(states: list[State]) -> State:
     return across_states(_mean, states)
 
 
-def taken(
+def taken[Value](
     take: str,
     measure: Measure,
     states: list[State],

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from fractions import Fraction
-from typing import Any, TypeAlias
+from typing import Any
 
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind, World, of_each_worker
@@ -26,8 +26,8 @@ from verify_rates.theory._symbolic.vectors.records import Hyper, State
 MEAN_OF = "mean "  # before the name of a function of each worker: the mean of their gradients
 Span = dict[int, Coefficients]  # for each independent place of a state, its coefficient in every place
 Spans = tuple[Span, Span]  # of the means and of the deviations
-Nested: TypeAlias = "Vec | Apart | Iterable[Nested]"  # a vector, a queue, a state, or several of them
-SymbolicWorld: TypeAlias = Any  # a PepWorld, or the world of a certificate, which has the same starts
+type Nested = Vec | Apart | Iterable[Nested]  # a vector, a queue, a state, or several of them
+type SymbolicWorld = Any  # a PepWorld, or the world of a certificate, which has the same starts
 
 
 @dataclass(frozen=True)

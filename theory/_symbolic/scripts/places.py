@@ -15,7 +15,6 @@ from __future__ import annotations
 import abc
 from collections.abc import Iterable, Sequence
 from functools import cached_property
-from typing import TypeVar
 
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.words import Kind
@@ -25,7 +24,6 @@ from verify_rates.theory._symbolic.vectors.algebra import Coefficients, Vec, ech
 from verify_rates.theory._symbolic.vectors.records import State
 
 Spans = tuple[list[Coefficients], list[Coefficients]]  # directions of the means and of the deviations, over the places
-Content = TypeVar("Content")
 
 
 def names_of(method: Method, tau: int) -> list[str]:
@@ -38,7 +36,7 @@ def are_shared(method: Method, names: Sequence[str]) -> list[bool]:
     return [method.kinds[name] in (Kind.SHARED, Kind.SHARED_QUEUE) for name in names]
 
 
-def state_of(method: Method, names: Sequence[str], places: Sequence[Content]) -> State:
+def state_of[Content](method: Method, names: Sequence[str], places: Sequence[Content]) -> State:
     """The method's state with these contents."""
     fields: dict[str, object] = {}
     for name, kind in method.kinds.items():

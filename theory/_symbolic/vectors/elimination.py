@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
-from typing import TypeVar
 
 from verify_rates.theory._symbolic.vectors.rationals import ONE, ZERO, exact
 
-Column = TypeVar("Column", bound=int | str | tuple[object, ...])
 
-
-def added(a: Mapping[Column, Fraction], b: Mapping[Column, Fraction], sign: int) -> dict[Column, Fraction]:
+def added[Column: int | str | tuple[object, ...]](
+    a: Mapping[Column, Fraction], b: Mapping[Column, Fraction], sign: int
+) -> dict[Column, Fraction]:
     """The row ``a + sign * b``, where the sign is 1 or -1."""
     row = dict(a)
     for k, c in b.items():
@@ -30,7 +29,9 @@ def added(a: Mapping[Column, Fraction], b: Mapping[Column, Fraction], sign: int)
     return row
 
 
-def scaled(row: Mapping[Column, Fraction], factor: Fraction) -> dict[Column, Fraction]:
+def scaled[Column: int | str | tuple[object, ...]](
+    row: Mapping[Column, Fraction], factor: Fraction
+) -> dict[Column, Fraction]:
     """A multiple of a row."""
     if not row or not factor:
         return {}
@@ -39,7 +40,9 @@ def scaled(row: Mapping[Column, Fraction], factor: Fraction) -> dict[Column, Fra
     return {k: factor if c is ONE else factor * c for k, c in row.items()}
 
 
-def transposed(rows: Sequence[Mapping[Column, Fraction]]) -> list[dict[int, Fraction]]:
+def transposed[Column: int | str | tuple[object, ...]](
+    rows: Sequence[Mapping[Column, Fraction]],
+) -> list[dict[int, Fraction]]:
     """The columns of a sparse matrix that is given by its rows.
 
     >>> transposed([{"a": 1, "b": 2}, {"b": 3}])
@@ -52,7 +55,9 @@ def transposed(rows: Sequence[Mapping[Column, Fraction]]) -> list[dict[int, Frac
     return list(columns.values())
 
 
-def echelon(rows: Iterable[Mapping[Column, Fraction]]) -> dict[Column, dict[Column, Fraction]]:
+def echelon[Column: int | str | tuple[object, ...]](
+    rows: Iterable[Mapping[Column, Fraction]],
+) -> dict[Column, dict[Column, Fraction]]:
     """The reduced row echelon form.  Each row is stored under its pivot, which is its least column.
 
     >>> echelon([{0: Fraction(2), 1: Fraction(4)}, {1: Fraction(1), 2: Fraction(1)}])
@@ -72,14 +77,14 @@ def echelon(rows: Iterable[Mapping[Column, Fraction]]) -> dict[Column, dict[Colu
     return dict(sorted(reduced.items()))
 
 
-def _cleared(
+def _cleared[Column: int | str | tuple[object, ...]](
     row: Mapping[Column, Fraction], pivot: Column, pivot_row: Mapping[Column, Fraction]
 ) -> dict[Column, Fraction]:
     """The row less that multiple of the pivot's row which clears the pivot's column."""
     return added(row, scaled(pivot_row, row.get(pivot, ZERO)), -1)
 
 
-def combination(
+def combination[Column: int | str | tuple[object, ...]](
     row: Mapping[Column, Fraction], rows: Sequence[Mapping[Column, Fraction]]
 ) -> dict[int, Fraction] | None:
     """The factors with which independent rows add up to another; None where they do not.

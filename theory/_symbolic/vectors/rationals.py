@@ -69,7 +69,7 @@ def exact(value: object) -> Fraction:
         )
     try:
         double = float(cast(SupportsFloat, value))
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise UsageError(f"a number is needed, not {quoted(value)}.") from None
     if not math.isfinite(double):
         raise UsageError(f"a finite number is needed, not {value!r}.")

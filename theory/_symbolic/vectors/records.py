@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple, TypeAlias, TypeVar
+from typing import Any, NamedTuple
 
 from verify_rates.solvers.words import Kind
 
-State: TypeAlias = NamedTuple  # a field is a vector, or a queue of vectors
-Hyper: TypeAlias = NamedTuple  # a field is a number, a list of numbers, or a function of t
+type State = NamedTuple  # a field is a vector, or a queue of vectors
+type Hyper = NamedTuple  # a field is a number, a list of numbers, or a function of t
 # A step and a measure run in every world, on that world's own vectors and scalars.
-Step: TypeAlias = Callable[..., State]
-Measure: TypeAlias = Callable[..., Any]
-PlainData: TypeAlias = dict[str, Any]  # what JSON holds
-Value = TypeVar("Value")
+type Step = Callable[..., State]
+type Measure = Callable[..., Any]
+type PlainData = dict[str, Any]  # what JSON holds
 
 
-def across_states(merge: Callable[[Sequence[Value]], Value], states: Sequence[State]) -> State:
+def across_states[Value](merge: Callable[[Sequence[Value]], Value], states: Sequence[State]) -> State:
     """The state in which every vector merges the vectors that these states have in its place."""
 
     def field(values: tuple[Any, ...]) -> object:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TypeVar, cast
+from typing import cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._inputs.worker_names import Names, in_one_order, read_by_name
@@ -14,10 +14,9 @@ with later():
 
 # If the data have no names, the first of these that has some decides the workers' order.
 MAY_NAME_WORKERS = ("latency", "bandwidth", "available", "compute", "relative_bandwidth", "topology")
-Value = TypeVar("Value")
 
 
-def with_workers_matched(options: Mapping[str, Value], of_data: Names = ()) -> dict[str, Value]:
+def with_workers_matched[Value](options: Mapping[str, Value], of_data: Names = ()) -> dict[str, Value]:
     """Return the options with all workers in one order.  A graph that has this order already stays as it was given."""
     read: dict[str, object]
     read = {name: read_by_name(options[name]) for name in MAY_NAME_WORKERS if options.get(name) is not None}

@@ -99,7 +99,7 @@ def spells_in_table(given: object, path: str = "") -> Spells:
         elif isinstance(given, list) and given and isinstance(given[0], Mapping):
             given = [list(given[0]), *([record[name] for name in given[0]] for record in given)]
         csv.writer(text, delimiter="\t").writerows(cast(Iterable, given))
-    except (KeyError, TypeError, ValueError, csv.Error):
+    except KeyError, TypeError, ValueError, csv.Error:
         raise UsageError(f"{path or 'available'} needs rows of equal length, with {LAYOUTS}.") from None
     return _Reader(Text(path or "available", WHAT, text.getvalue()), path).read()
 

@@ -40,7 +40,7 @@ def of_fedscale(clients: Mapping[object, Mapping[str, object]], path: str) -> Sp
             spells = zip(*(cast(Iterable, clients[name][key]) for key in ("active", "inactive")), strict=True)
             of_each.append(np.array(list(spells), float).reshape(-1, 2))
             ends.append(max(of_each[-1].max(initial=0), float(cast(float, clients[name].get("finish_time", 0)))))
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             ends.append(np.nan)
         if not (np.isfinite(ends[-1]) and np.all(of_each[-1] >= 0)):
             raise UsageError(
@@ -60,7 +60,7 @@ def of_skypilot(zones: Mapping[str, object], path: str) -> Spells:
     for name, zone in zones.items():
         try:
             gap, counts = float(cast(dict, zone)["metadata"]["gap_seconds"]), np.array(cast(dict, zone)["data"], float)
-        except (KeyError, TypeError, ValueError):
+        except KeyError, TypeError, ValueError:
             gap, counts = np.nan, np.zeros(0)
         if not (0 < gap < np.inf and counts.ndim == 1 and len(counts) and np.all(counts >= 0)):
             raise UsageError(f"{path}: {name!r:.30} needs gap_seconds in its metadata, and a list of counts as data.")

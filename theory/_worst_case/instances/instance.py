@@ -191,7 +191,7 @@ class Instance(Recording, views.Typeset):
         try:
             present = [name for name in OPTIONAL_FIELDS if name in data]
             return Instance(**{name: data[name] for name in (*REQUIRED_FIELDS, *present)})
-        except (KeyError, TypeError):
+        except KeyError, TypeError:
             raise UsageError("this is not a worst-case instance written by verify-rates.") from None
 
 

@@ -55,7 +55,7 @@ def _layout(instance: Recording) -> _Layout:
         stored = instance.outcomes["draws"]
         draws = [Draw(draw["shared"], draw["horizon"]) for draw in stored]
         layout = _Layout(instance.outcomes["corners"], draws, [draw["size"] for draw in stored])
-    except (KeyError, TypeError):
+    except KeyError, TypeError:
         raise UsageError(MALFORMED) from None
     counts = (layout.corners, instance.statement["n"], *layout.sizes, *(draw.horizon for draw in draws))
     if not all(type(count) is int and count >= 0 for count in counts):

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, field
-from typing import Any, TypeAlias
+from typing import Any
 
 import numpy as np
 
 from verify_rates.theory._symbolic.interpreters.initial_conditions import Initial
 from verify_rates.theory._symbolic.vectors.records import Measure, PlainData
 
-StoredVector: TypeAlias = list[Any]  # its mean and its deviation; each is a row of numbers, or a row for every kind
+type StoredVector = list[Any]  # its mean and its deviation; each is a row of numbers, or a row for every kind
 
 
 @dataclass(frozen=True)

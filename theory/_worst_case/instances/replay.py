@@ -190,7 +190,7 @@ class ReplayWorld(CheckedRecord):
             holds = self.sqnorm(difference) <= REPLAY_RTOL**2 * max(of_points, of_gradients, np.sum(np.square(a)))
         else:
             size = max(min(of_points, of_gradients), self.largest, abs(a), abs(b))
-            holds = (abs(difference) if relation == "==" else difference) <= REPLAY_RTOL * size
+            holds = bool((abs(difference) if relation == "==" else difference) <= REPLAY_RTOL * size)
         if not holds:
             raise violation("a condition that the method requires")
 

@@ -12,7 +12,7 @@ replay build on it.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -28,7 +28,7 @@ from verify_rates.theory._worst_case.instances.recording import Recording, Store
 # inequality may be off by some K roundings of 1.1e-16, relative to the largest number in play, squares included.
 REPLAY_RTOL = 1e-10
 
-Field: TypeAlias = "np.ndarray | tuple[Field, ...]"  # of a state
+type Field = np.ndarray | tuple[Field, ...]  # of a state
 
 
 class StatedFunction(NamedTuple):

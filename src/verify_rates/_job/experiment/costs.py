@@ -159,7 +159,7 @@ class Meter:
             return self._as_recorded(steps, self._history.bits.mean(axis=0))
         try:
             return self._bits_of_model(self._clock, steps) if self._clock else self._bits_of_problem(steps)
-        except (Unsupported, UsageError):  # a partial count would flatter the method
+        except Unsupported, UsageError:  # a partial count would flatter the method
             return np.full(len(steps), math.nan)
 
     def _bits_of_model(self, clock: RunClock, steps: np.ndarray) -> np.ndarray:

@@ -10,7 +10,6 @@ import logging
 import math
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TypeVar
 
 import numpy as np
 
@@ -25,8 +24,6 @@ from verify_rates.solvers._engine.history import History, Setup
 
 HOPELESS = 4  # times the target; a full search lowers the floor of a probe by far less
 HAS_CHANGED = "your code has changed since this call"
-
-Found = TypeVar("Found")
 
 
 @dataclass
@@ -65,7 +62,7 @@ class Probe:
         drawn = np.where(bound < resolution(history, measure), math.inf, bound)
         return {"rate": rate, "start": rate.statement["initial_value"], "bound": drawn}
 
-    def _search(self, history: History, search: Callable[[Setup], Found]) -> Found | None:
+    def _search[Found](self, history: History, search: Callable[[Setup], Found]) -> Found | None:
         try:
             with shown("guarantee"):
                 setup_of(history)._require_unchanged()

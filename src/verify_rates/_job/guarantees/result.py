@@ -87,7 +87,8 @@ class Guarantee(Findings, Told):
 
     @classmethod
     def _of(cls, found: Findings) -> Guarantee:
-        return cls(**_stored(found) | {"averaged": found.averaged and cls._of(found.averaged)})
+        stored: dict = _stored(found) | {"averaged": found.averaged and cls._of(found.averaged)}
+        return cls(**stored)
 
     @cached_property
     def covered(self) -> Guarantee | None:

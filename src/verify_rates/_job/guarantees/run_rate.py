@@ -222,7 +222,7 @@ def _prove_from_start(
             try:
                 asked = partial(prove, method, initial_value=start)
                 found.append(prove_better_rate(asked, classes, rounds, target, hasty=hasty))
-            except (Unsupported, UsageError):
+            except Unsupported, UsageError:
                 if classes is of_run and not found:
                     raise
             if hasty and any(one.ok for one in found):

@@ -6,7 +6,7 @@ import logging
 import math
 from collections.abc import Callable, Mapping
 from functools import cached_property
-from typing import TypeVar, cast
+from typing import cast
 
 import numpy as np
 
@@ -40,13 +40,11 @@ from verify_rates.solvers._losses import rises
 with later():
     from verify_rates._job.guarantees.quadratics.prediction import Prediction, predict
 
-Value = TypeVar("Value")
-
 
 class Timing(ProvedTimes):
     """The times to a share of the initial error, or to an accuracy."""
 
-    def _once(self, what: str, compute: Callable[[], Value]) -> Value:
+    def _once[Value](self, what: str, compute: Callable[[], Value]) -> Value:
         key, memory = (what, self.measure, self.answer.running_mean, self.share), self.answer._later.memory
         if key not in memory:
             memory[key] = compute()

@@ -151,7 +151,7 @@ class Costs:
         settings = self._without_warm_up(self._with_measured_delta(choice))
         try:
             question = asked(self._method, hyper_parameters(settings), **self._base_network.sending(settings))
-        except (UsageError, Unsupported):  # an asynchronous method has no round that repeats
+        except UsageError, Unsupported:  # an asynchronous method has no round that repeats
             return ""
         if matrix_notes(question.method, question.words, None):
             share = sum(question.costs.bits(load) for load in {one.whole for one in question.loads})

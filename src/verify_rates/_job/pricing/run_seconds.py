@@ -175,7 +175,9 @@ class RunClock:
         self._asked = read.arguments(
             LATENCY if latency is None else latency, BANDWIDTH if bandwidth is None else bandwidth
         ) | {"compute": read.compute}
-        self._given = _arguments(setup, self._asked, read.size) | ({"sampled": sampled} if self._followed else {})
+        self._given = _arguments(setup, self._asked, read.size)
+        if self._followed:
+            self._given["sampled"] = sampled
         self._speeds.require_workers([self._given["n"]])
         self.is_asynchronous = is_simulated(
             self._method, self._hyper, {"sampled": self._given["sampled"], **self._rule}
@@ -211,7 +213,7 @@ class RunClock:
     def _ledger_clock(self, **changed: float) -> LedgerClock:
         assert self.ledger is not None
         if (key := tuple(changed.items())) not in self._ledger_clocks:
-            given = {**self._given, "compute": 1.0, "sampled": None, **changed}
+            given: dict = {**self._given, "compute": 1.0, "sampled": None, **changed}
             asked = question.asked(self._method, self._hyper, **given)
             table = self._rounds_on(changed) if self._followed and self._rule else None
             self._ledger_clocks[key] = LedgerClock(self.ledger, asked, self._times, table)

@@ -11,7 +11,7 @@ import itertools
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -29,8 +29,7 @@ from verify_rates.theory._typeset.label_formulas import find_formulas
 
 MOST_CURVES, MOST_STYLES, MOST_COLUMNS = 8, 4, 4  # of a panel, of its lines, and of panels side by side
 COLOURED_FIRST = ("method", "compressor")
-Value = TypeVar("Value")
-ByValues = dict[tuple[Quantities, Key], Value]
+type ByValues[Value] = dict[tuple[Quantities, Key], Value]
 
 
 class Roles(NamedTuple):

@@ -8,14 +8,12 @@ from __future__ import annotations
 import itertools
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
 
 from verify_rates._job.experiment.caveats import Caveat, Kind
 from verify_rates._job.race.position import Place, short_name
 from verify_rates._job.race.record import Quantities, Record, split
 from verify_rates._support.lists import either, grouped, join_with_and
 
-Remark = TypeVar("Remark")
 Naming = Callable[[Record, Quantities], str]
 NUMBER = re.compile(r"(?<![\w.:=(/^-])(-?\d+(?:,\d{3})*(?:\.\d+)?(?:e[-+]\d+)?)(?![\w/]|\.\d)")  # in no name or formula
 
@@ -55,7 +53,7 @@ def _join_values(names: Sequence[str], join: Callable[[Iterable[str]], str]) -> 
     return join([first, *(name.removeprefix(start[1]) if start else name for name in others)])
 
 
-def with_subjects(
+def with_subjects[Remark](
     records: Sequence[Record], remarks_of: Callable[[Record], Iterable[Remark]], naming: Naming = name_as_typed
 ) -> Iterator[tuple[Remark, str]]:
     """Yield each remark with its subject, which is empty if all settings have it."""

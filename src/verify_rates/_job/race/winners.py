@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from verify_rates._job.experiment.caveats import Kind
 from verify_rates._job.experiment.times import name_error
@@ -34,7 +34,6 @@ NO_RANKING = "The learning rates are not tuned by runs, so this is no ranking."
 ONLY_PREDICTED = "These costs are only predicted, so this is no ranking: runs may not reach the target."
 BY_DEFAULTS = "Untuned defaults can change this order. Give their values, or vary them too."
 MOST_NAMED = 3  # in one clause
-Value = TypeVar("Value")
 Result = Mapping[str, Standing]  # of one race in one unit, by the rivals' names
 
 
@@ -247,5 +246,5 @@ def _name_with_places(names: Mapping[Place, str], places: Sequence[Place]) -> st
     return " and ".join(f"{name}{name_places(where, places)}" for name, where in _places_by_value(names).items())
 
 
-def _places_by_value(values: Mapping[Place, Value]) -> dict[Value, list[Place]]:
+def _places_by_value[Value](values: Mapping[Place, Value]) -> dict[Value, list[Place]]:
     return {value: [place for place in values if values[place] == value] for value in values.values()}

@@ -106,11 +106,10 @@ class Looks:
     def list_keys(self) -> list[Line2D]:
         """Return the legend's entries: those of the colours, and in grey those of the line styles."""
         changes: dict = {"linestyle": "-", "marker": ""} if self.roles.style else {}
-        keys = [
-            Line2D([], [], **self.of(own[0]) | changes | {"label": self.names[key]}) for key, own in self._hues.items()
-        ]
+        looks: list[dict] = [self.of(own[0]) | changes | {"label": self.names[key]} for key, own in self._hues.items()]
+        keys = [Line2D([], [], **look) for look in looks]
         for record, *_ in self._styles.values() if self.roles.style else ():
-            in_grey = self.of(record) | {"color": KEY_GREY, "label": self.layout.label(record, self.roles.style)}
+            in_grey: dict = self.of(record) | {"color": KEY_GREY, "label": self.layout.label(record, self.roles.style)}
             keys.append(Line2D([], [], **in_grey))
         return keys
 

@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 import torch.distributed as dist
 from torch import Tensor
@@ -22,8 +21,6 @@ POLL_SECONDS = 1e-3  # PyTorch's collectives do not wake the mailbox
 PIECE = 250_000  # entries that are rounded at once; in 8 bits they fit one frame
 WINDOW_BYTES = 2**23  # of a sum may be on their way to one rank, unless the link holds more
 TIMED_ROUND_TRIPS = 3  # the shortest owes least to a busy rank
-
-Result = TypeVar("Result")
 
 
 class Direct:
@@ -66,7 +63,7 @@ class Direct:
     def gather(self, message: Tensor) -> Callable[[], Messages]:
         return self.swap(message, self.others, self.others)
 
-    def gather_data(self, data: Result) -> list[Result]:
+    def gather_data[Result](self, data: Result) -> list[Result]:
         """Wait for the JSON data of all ranks."""
         messages = self.gather(text_bytes(json.dumps(data)))()
         return [json.loads(text_of(message)) for message in messages.values()]
@@ -171,7 +168,7 @@ class Stock:
         work = self.group.allgather([messages], [message.cpu()])
         return self._after(work, lambda: dict(enumerate(messages)))
 
-    def _after(self, work: dist.Work, result: Callable[[], Result]) -> Callable[[], Result]:
+    def _after[Result](self, work: dist.Work, result: Callable[[], Result]) -> Callable[[], Result]:
         compare_labels = self.direct.gather(NOTHING)
         mailbox = self.direct.mailbox
 

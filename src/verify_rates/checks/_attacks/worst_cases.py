@@ -109,7 +109,7 @@ def _solve_near(claim: Claim, domain: Domain, values: Values) -> list[Check]:
     point = nearest_allowed_point(domain, defaults | USUAL | WORST_CASES[0] | values)
     try:
         return worst_cases_at(replace(claim, partial=True), [domain.actual(point)]) if point else []
-    except (Unsupported, UsageError):
+    except Unsupported, UsageError:
         return []
 
 
@@ -119,7 +119,7 @@ def _count_oracle_calls(method: Method) -> int:
     try:
         graphs = method.program.every(method.hypers(**usual))
         return max(sum(node.op in ORACLES for node in graph.nodes) for graph in graphs)
-    except (Untraceable, Unsupported, UsageError):
+    except Untraceable, Unsupported, UsageError:
         return MOST_VECTORS
 
 

@@ -90,7 +90,7 @@ def _secant(problem: Oracle, size: float) -> float:
     try:
         with np.errstate(all="ignore"):
             slopes = [problem.grads(centre + side * size / math.sqrt(problem.d)) for side in (-1, 1)]
-    except (ArithmeticError, ValueError, UsageError):
+    except ArithmeticError, ValueError, UsageError:
         return math.inf
     steepest = float(np.linalg.norm(slopes, axis=-1).max())
     return max(steepest, 1.0) / size if math.isfinite(steepest) else math.inf

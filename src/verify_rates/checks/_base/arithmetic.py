@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import cache, partial
-from typing import TypeGuard, TypeVar
+from typing import TypeGuard
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
@@ -21,7 +21,6 @@ with later():
 ROUNDING = 2e-15  # relative, forgiven where a condition allows equality
 NO_VALUE = (ArithmeticError, ValueError, UsageError)  # what a formula raises outside of its domain
 
-Value = TypeVar("Value")
 Formula = Callable[[Mapping[str, float]], float]
 
 
@@ -32,7 +31,7 @@ class NoLetter(KeyError):
         return f"its problems give {self.args[0]} no value"
 
 
-def letter_at(at: Mapping[str, Value], name: str) -> Value:
+def letter_at[Value](at: Mapping[str, Value], name: str) -> Value:
     if at.get(name) is None:
         raise NoLetter(name)
     return at[name]
@@ -81,7 +80,7 @@ def tree(text: str) -> ast.expr:
     """The text as a tree of arithmetic and comparisons; UsageError for anything else."""
     try:
         root = ast.parse(re.sub(r"\b(min|max) *\(", lambda call: call[0].title(), text.strip()), mode="eval").body
-    except (SyntaxError, ValueError, RecursionError, MemoryError):
+    except SyntaxError, ValueError, RecursionError, MemoryError:
         root = None
     if root is not None and all(map(_is_allowed, ast.walk(root))):
         return root

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from typing import TypeVar
 
 import numpy as np
 
@@ -14,10 +13,8 @@ from verify_rates.theory.claims import Claim, claims
 DAMAGE = "10*N**3"  # the copy has the bound divided by this
 BLIND = f"the check is blind here: it would pass even the bound divided by {DAMAGE}"
 
-Steps = TypeVar("Steps", float, np.ndarray)
 
-
-def damage(steps: Steps) -> Steps:
+def damage[Steps: (float, np.ndarray)](steps: Steps) -> Steps:
     return 10 * steps**3
 
 

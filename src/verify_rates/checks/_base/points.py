@@ -102,7 +102,7 @@ def _check_recipe(claim: Claim, run: Point) -> None:
 def _is_finite(value: object) -> TypeGuard[float]:
     try:
         return not isinstance(value, str) and math.isfinite(real(value))
-    except (TypeError, OverflowError):
+    except TypeError, OverflowError:
         return False
 
 

@@ -48,7 +48,7 @@ def check_moments(claim: Claim, point: Point, *, seed: int) -> Check | None:
         stride = stride_of(claim.take, plan["method"], plan["hyper"])
         along, V0 = _expected(plan)
         bound = bound_of_run(claim, values, V0)
-    except (NotApplicable, Unsupported, Broken):
+    except NotApplicable, Unsupported, Broken:
         return None
     value = float(along[-1] if claim.take == "last" else along[:-1:stride].mean())
     diverges = (along[np.isfinite(along)] > HUGE).any()

@@ -520,7 +520,7 @@ def _slack_of_bound(claim: Claim, plan: Point, values: Values, V0: float | None,
     try:
         raised = define(replace(claim, lets=constant, when=()), values | {"F0": values["F0"] + error})
         change = abs(bound_at(claim, raised | {"V0": V0}) - bound)
-    except (NotApplicable, UsageError):  # the bound has no value there
+    except NotApplicable, UsageError:  # the bound has no value there
         return 0.0
     return change if math.isfinite(change) else 0.0
 

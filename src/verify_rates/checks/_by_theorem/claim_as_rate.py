@@ -311,7 +311,8 @@ def _bound(texts: _Texts, steps_per_round: sp.Expr) -> tuple[sp.Expr, Terms, Ter
         start[letter] = line.diff(falling)
         floor[letter] = line.xreplace({falling: 0})
         _refuse_unless(not sp.Tuple(start[letter], floor[letter]).has(N, falling, sp.nan, sp.zoo), "no form of a rate")
-    return factor, *({letter: term for letter, term in terms.items() if term != 0} for terms in (start, floor))
+    start, floor = ({letter: term for letter, term in terms.items() if term != 0} for terms in (start, floor))
+    return factor, start, floor
 
 
 def read(claim: Claim, numbers: Numbers, name: str) -> ClaimInParts:

@@ -67,6 +67,6 @@ def with_contraction(
     }
     try:
         certify(method, hyper, bound=check.bound, inflate=inflate, **falls, **problem)
-    except (Refused, UsageError, Unsupported):
+    except Refused, UsageError, Unsupported:
         return check
     return check.as_certified(inflate)

@@ -115,7 +115,7 @@ def _tried(run: Callable[[Shape], float], shape: Shape) -> float:
     try:
         with np.errstate(all="ignore"):
             return run(shape)
-    except (Unsupported, ArithmeticError, ValueError):
+    except Unsupported, ArithmeticError, ValueError:
         return math.nan
 
 

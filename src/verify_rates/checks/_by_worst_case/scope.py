@@ -152,7 +152,7 @@ def _at_some_times(claim: Claim, values: Point, problem: Point) -> str:
         if not whole_rounds and not (claim.free == "any" and _same_at_all_times(claim, values, problem)):
             return "from the first step of a round only"
         require_repeating(question.method, question.hyper, question.setting, steps_per_round)
-    except (UsageError, Unsupported):
+    except UsageError, Unsupported:
         return "from step 0 only, because later steps may differ"
     return ""
 
@@ -182,7 +182,7 @@ def _bound(claim: Claim, values: Point, factors: Mapping[str, float]) -> float:
     """The bound with some letters multiplied; nan where the claim says nothing then."""
     try:
         return bound_at(claim, _scaled(claim, values, factors))
-    except (NotApplicable, UsageError):
+    except NotApplicable, UsageError:
         return math.nan
 
 

@@ -178,7 +178,7 @@ class _Copier:
         try:
             text = textwrap.dedent(inspect.getsource(code)) if isinstance(code, type) else read_listing(code).text
             node = ast.parse(text).body[0]
-        except (OSError, SyntaxError, TypeError):
+        except OSError, SyntaxError, TypeError:
             raise Unsupported(f"the source of {name} cannot be read; define it in a file") from None
         if isinstance(node, ast.FunctionDef):  # a decorator's work is copied with the name that holds its result
             text, node.decorator_list = "\n".join(text.splitlines()[node.lineno - 1 :]), []

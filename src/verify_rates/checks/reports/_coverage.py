@@ -61,7 +61,7 @@ def _fits_the_witness(result: Result, clause: str) -> bool:
         return False
     try:
         fitted = formula(clause.removeprefix(FITTED))(values_of_witness(result._as_refuted, witness))
-    except (KeyError, ArithmeticError, TypeError, ValueError):  # a schedule has no single value
+    except KeyError, ArithmeticError, TypeError, ValueError:  # a schedule has no single value
         return False
     return math.isclose(fitted, float(witness["value"]), rel_tol=0.25)
 

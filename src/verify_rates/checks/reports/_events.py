@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeAlias
+from typing import Any
 
 from verify_rates._support.progress import doing
 
-Event: TypeAlias = dict[str, Any]  # as the argument ``progress`` of ``check`` gets it
+type Event = dict[str, Any]  # as the argument ``progress`` of ``check`` gets it
 
 
 def in_words(event: Event) -> str:

@@ -122,7 +122,7 @@ class Result(Typeset):
         """The witness written out, as in a review; empty if there is none, or if it is no run of a step function."""
         try:
             return in_words(self._as_refuted, self.witness) if self.witness else ""
-        except (Unsupported, UsageError):
+        except Unsupported, UsageError:
             return ""
 
     def script(self) -> str:

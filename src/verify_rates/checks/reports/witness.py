@@ -132,7 +132,7 @@ def read(path: str | Path) -> Any:
     text = decoded(path, "witness", most=None)
     try:
         return json.loads(text)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise UsageError(f"{path} is not a witness: it is not valid JSON.") from None
 
 

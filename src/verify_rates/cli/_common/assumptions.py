@@ -8,7 +8,7 @@ import click
 from click.core import ParameterSource
 
 from verify_rates._support.ignored_warning import Default
-from verify_rates.cli._common.options import COUNT, HETEROGENEITY, NUMBER, WORKERS, Command, together
+from verify_rates.cli._common.options import COUNT, HETEROGENEITY, NUMBER, WORKERS, together
 from verify_rates.theory._symbolic.assumptions.table import Analysis, Declared, Written, taken_by
 
 TYPES = {
@@ -25,7 +25,7 @@ def option_name(row: Declared) -> str:
     return row.option or f"--{row.name.replace('_', '-')}"
 
 
-def _option(row: Declared) -> Callable[[Command], Command]:
+def _option[Command: Callable[..., object]](row: Declared) -> Callable[[Command], Command]:
     names = (option_name(row), *OTHER_NAMES.get(row.name, ()), row.name)
     if row.written is Written.FLAG:
         return click.option(*names, is_flag=True, default=None, help=row.help)
@@ -42,6 +42,6 @@ def _marked(context: click.Context, option: click.Parameter, value: object) -> o
     return Default(value) if is_default and isinstance(value, float) else value
 
 
-def assumptions_of(analysis: Analysis) -> Callable[[Command], Command]:
+def assumptions_of[Command: Callable[..., object]](analysis: Analysis) -> Callable[[Command], Command]:
     """Give a command an option for every assumption that the analysis takes."""
     return together(*map(_option, taken_by(analysis).values()))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -12,10 +12,8 @@ from verify_rates._plots.history import check_format
 from verify_rates._support.outputs import announce
 from verify_rates.errors import UsageError
 
-Command = TypeVar("Command", bound=Callable[..., object])
 
-
-def together(*options: Callable[[Any], Any]) -> Callable[[Command], Command]:
+def together[Command: Callable[..., object]](*options: Callable[[Any], Any]) -> Callable[[Command], Command]:
     """One decorator that adds these options in their order."""
 
     def add(command: Command) -> Command:

@@ -75,7 +75,7 @@ def outlasting_the_reader() -> Iterator[None]:
 def _is_pipe(stream: TextIO) -> bool:
     try:
         return not (stream.isatty() or stat.S_ISREG(os.fstat(stream.fileno()).st_mode))
-    except (OSError, ValueError):  # it is no stream of the system
+    except OSError, ValueError:  # it is no stream of the system
         return False
 
 

@@ -217,7 +217,7 @@ def as_printed(certificate: Data, measure: Measure | None = None) -> str | None:
         return None
     try:
         return leading_theorem(certificate, measure).statement_text
-    except (Unsupported, Refused):
+    except Unsupported, Refused:
         return None
 
 

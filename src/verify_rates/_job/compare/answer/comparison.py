@@ -409,7 +409,9 @@ def _restore_floats(fields: Data) -> dict[str, Any]:
 
 def study_from_data(data: Data) -> Study:
     """Restore a study.  Fields that an earlier release did not write get their defaults."""
-    exponents = [_restore_floats(fields) | {"growth": Growth(fields["growth"])} for fields in data["exponents"]]
+    exponents: list[dict] = [
+        _restore_floats(fields) | {"growth": Growth(fields["growth"])} for fields in data["exponents"]
+    ]
     parts = {
         "basis": Basis(data["basis"]),
         "points": [Point(**_restore_floats(fields)) for fields in data["points"]],

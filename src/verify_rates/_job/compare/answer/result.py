@@ -18,7 +18,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -31,7 +31,6 @@ from verify_rates._job.tuning.question.error_measures import error_in_words
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._measurements import traces
 
-Value = TypeVar("Value")
 TAKES = {
     "last": LAST_ITERATE,
     "best": "least value so far",
@@ -42,7 +41,7 @@ TAKES = {
 
 
 @dataclass(frozen=True)
-class Pending(Generic[Value]):
+class Pending[Value]:
     """A value that is computed when it is first read.  Data and copies have ``unknown`` until then."""
 
     compute: Callable[[], Value]
@@ -52,11 +51,11 @@ class Pending(Generic[Value]):
         return _itself, (self.unknown,)
 
 
-def _itself(value: Value) -> Value:
+def _itself[Value](value: Value) -> Value:
     return value
 
 
-class OnDemand(Generic[Value]):
+class OnDemand[Value]:
     """A field of a dataclass that may be given a :class:`Pending` value."""
 
     def __init__(self, default: Value) -> None:

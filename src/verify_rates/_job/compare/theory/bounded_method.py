@@ -209,7 +209,7 @@ class BoundedMethod:
         is_random = bool(entrant.plan.network.speeds.random)
         try:
             return "seconds" in require_true_costs(setup, network, cost_after)
-        except (Unsupported, UsageError):  # a step whose bits cannot be counted
+        except Unsupported, UsageError:  # a step whose bits cannot be counted
             return False
 
     def search_space(self, link: Link) -> SearchSpace:

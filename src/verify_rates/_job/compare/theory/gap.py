@@ -53,7 +53,8 @@ def add_pending_gap(study: Study, bounded: Callable[[], BoundedMethod]) -> Study
     if study.basis in (Basis.THEOREM, Basis.CLAIM) and math.isnan(study.points[middle].at_numbers):
         sharper = Pending(partial(explained.seconds_by_rate, study.points[middle]), math.nan)
         # `replace` would read the pending fields, and so start their runs.
-        points[middle] = Point(**vars(points[middle]) | {"at_numbers": sharper})
+        sharpened: dict = vars(points[middle]) | {"at_numbers": sharper}
+        points[middle] = Point(**sharpened)
     has_unknown_constants = study.basis is Basis.ORDER  # a claim in O(...), whose seconds are known up to a factor
     gap = None if has_unknown_constants else _split_gap(points[middle])
     return replace(study, points=points, gap=gap, exponents=Pending(explained.exponents, ()))

@@ -1,7 +1,7 @@
 """The worst case of one method on a class of problems, as a band of seconds with two edges.
 
-The upper edge (``find_upper_edge``) is the time that ``guarantee`` proves at one of a few choices: that of the runs, and
-those with the method's ideas turned off.  A theorem on the runs' error chooses in their place, since a bound mostly
+The upper edge (``find_upper_edge``) is the time that ``guarantee`` proves at one of a few choices: that of the runs,
+and those with the method's ideas turned off.  A theorem on the runs' error chooses in their place, since a bound mostly
 needs larger batches.  Its own time stays if that is shorter, and a claim always keeps its own.
 If a test of the premises fails, the method has no bound on any network.
 

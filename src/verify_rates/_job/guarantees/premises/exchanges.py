@@ -291,7 +291,7 @@ def record(method: Method, hyper: Hyper, length: Length, drawn: float, has_fixed
                 state = world.take_step(as_written, state, hyper, t)
             if (count := _count_filled(state)) > filled:
                 filled, world.under_way = count, len(world.steps) // length.period
-    except (AttributeError, TypeError, ArithmeticError, LookupError, ValueError, RecursionError):
+    except AttributeError, TypeError, ArithmeticError, LookupError, ValueError, RecursionError:
         return None  # a step may also be undefined at times that its runs never reach
     # Without gradients, the workers' data would be their start.
     return world if any(task.word == "grad" for task in world.tasks) else None

@@ -68,5 +68,6 @@ def _share_left(topology: Topology, gossips: Sequence[int]) -> float:
     form = np.eye(topology.n) - 1 / topology.n
     for k in reversed(gossips):
         weights = np.eye(len(members))[k % len(members)] if chances is None else chances
-        form = sum(weight * (W.T @ form @ W) for weight, W in zip(weights, members, strict=True) if weight)
+        terms = (weight * (W.T @ form @ W) for weight, W in zip(weights, members, strict=True) if weight)
+        form = sum(terms, np.zeros_like(form))
     return float(np.linalg.eigvalsh(form)[-1])

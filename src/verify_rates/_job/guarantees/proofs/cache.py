@@ -16,14 +16,16 @@ from verify_rates._job.guarantees.premises.gate import require_fit
 from verify_rates.solvers._caching.result_cache import folder
 from verify_rates.solvers._caching.setup_cache import store_of
 from verify_rates.solvers._engine.history import Setup
-from verify_rates.theory._lyapunov.kept_rates import TOPIC, Found, bounds_in, read_or_search
+from verify_rates.theory._lyapunov.kept_rates import TOPIC, bounds_in, read_or_search
 
 REMEMBERED = 16  # searches, as many as a sweep has settings
 
 _latest: dict[object, object] = {}
 
 
-def search_once(setup: Setup, of_run: ClassOfRun, question: object, search: Callable[[], Found]) -> Found:
+def search_once[Found: tuple[object, ...]](
+    setup: Setup, of_run: ClassOfRun, question: object, search: Callable[[], Found]
+) -> Found:
     """Return what the search finds; Refuted if it is not about this experiment.
 
     ``question`` is plain data with all that steers the search, beside the run's class.
@@ -33,7 +35,9 @@ def search_once(setup: Setup, of_run: ClassOfRun, question: object, search: Call
     return answer
 
 
-def _recall_or_search(setup: Setup, of_run: ClassOfRun, question: object, search: Callable[[], Found]) -> Found:
+def _recall_or_search[Found: tuple[object, ...]](
+    setup: Setup, of_run: ClassOfRun, question: object, search: Callable[[], Found]
+) -> Found:
     method = setup.method
     store = store_of(TOPIC, method, method.hypers(**setup.hyper), None, [question, *_facts(setup, of_run)])
     if not store.stamp:

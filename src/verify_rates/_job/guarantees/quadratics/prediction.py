@@ -61,7 +61,7 @@ def predict(setup: Setup, measure: str, target: float, horizon: int) -> Predicti
         steps = forecast.steps(gamma, target)
         smallest, largest = _ends_of_rates(forecast, target, gamma)
         times, errors = forecast.errors(gamma, horizon)
-    except (Unsupported, UsageError):
+    except Unsupported, UsageError:
         return None
     is_rough = any(is_roughly_modelled(compressor, problem.d) for compressor in _compressors_of(setup))
     return Prediction(int(steps) if steps < math.inf else steps, largest, (times, errors), is_rough, smallest)

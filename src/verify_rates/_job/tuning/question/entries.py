@@ -227,7 +227,7 @@ class Entry:
         def lengthens_round(name: str) -> bool:
             try:
                 short, long = (method.rounds(hyper._replace(**{name: k * LONG_ROUND})) for k in (1, 2))
-            except (UsageError, Unsupported, ArithmeticError):
+            except UsageError, Unsupported, ArithmeticError:
                 return False
             return long - short >= LONG_ROUND
 
@@ -273,7 +273,7 @@ class Entry:
         short = self.variants[0]._replace(**{self.round_length: 2, DELAY: 1})
         try:
             graphs = clock_of(self.method.program, short).graphs.values()
-        except (UsageError, Unsupported, ArithmeticError):  # the step needs longer rounds
+        except UsageError, Unsupported, ArithmeticError:  # the step needs longer rounds
             return None
         # If every step shifts the queue, the delay counts local steps, as in Streaming DiLoCo.
         return None if all("delay" in graph.words for graph in graphs) else rates[0]

@@ -10,13 +10,12 @@ from __future__ import annotations
 from collections import namedtuple
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TypeVar, get_type_hints
+from typing import get_type_hints
 
 from verify_rates._job.pricing.settings import DELTA
 from verify_rates.solvers.method import Method
 
 COUNTS = ("H", "tau")
-Value = TypeVar("Value")
 
 
 def find_clashes(method: Method) -> dict[str, str]:
@@ -47,7 +46,7 @@ def without_clashes(method: Method) -> Method:
     )
 
 
-def rename(values: Mapping[str, Value], names: Mapping[str, str]) -> dict[str, Value]:
+def rename[Value](values: Mapping[str, Value], names: Mapping[str, str]) -> dict[str, Value]:
     return {names.get(name, name): value for name, value in values.items()}
 
 

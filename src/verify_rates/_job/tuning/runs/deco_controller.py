@@ -217,7 +217,8 @@ class AdaptiveDeco(StaticDeco):
     def runner(self) -> Runner:
         usual = self.without_rule.runner
         parts = {member.name: getattr(usual, member.name) for member in fields(usual)}
-        return _AdaptiveRunner(**parts | {"cores": 1}, entrant=self)
+        on_one_core: dict = parts | {"cores": 1}
+        return _AdaptiveRunner(**on_one_core, entrant=self)
 
     @cached_property
     def costs(self) -> TraceCosts:

@@ -238,6 +238,7 @@ class Entrant:
         if plan.axes:
             network = plan.network.options_on(link, plan.varied, compresses=settings.get(DELTA) != 1) | dict(self.rule)
         options: dict = {name: value for name, value in plan.run_options(entry).items() if name in RUN_OPTIONS}
+        options |= runs
         compressor = self.runner.compressor(task, settings)
         has_text = compressor and not (shapes_of(task.problem) or is_own(compressor))
         experiment = Experiment(
@@ -251,7 +252,7 @@ class Entrant:
             measure=task.measure,
             target=task.target,
             arrival="first",
-            **options | runs,
+            **options,
         )
         chosen = {"seeds", "seed", "steps", "every", *(method.hyper._field_defaults.keys() - settings.keys())}
         chosen |= {name for name, given in (("gamma", entry.gamma), ("x0", task.x0)) if not given}

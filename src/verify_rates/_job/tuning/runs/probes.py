@@ -78,7 +78,7 @@ def has_momentum(entrant: Entrant, choice: Choice) -> bool:
     task = _impulse_task(entrant)
     try:
         early, late = (runner.displacement(task, settings, GAMMA, lags * runner.lag(settings)).mean() for lags in LAGS)
-    except (Unsupported, UsageError, AttributeError):  # the step asks for more than gradients
+    except Unsupported, UsageError, AttributeError:  # the step asks for more than gradients
         return False
     return bool(early and late / early > 1 + ROUNDING)
 
@@ -96,7 +96,7 @@ def keeps_models_apart(entrant: Entrant, choice: Choice) -> bool:
         problem = get_problem("quadratic", n=entrant.task.problem.n, d=DIMENSION, zeta2_star=1.0)
         task = Task(problem, convex=True, target=1.0)
         models = runner.displacement(task, settings, GAMMA, 2 * runner.steps_per_round(settings))
-    except (Unsupported, UsageError, AttributeError):  # there is one worker, or the step needs its own problem
+    except Unsupported, UsageError, AttributeError:  # there is one worker, or the step needs its own problem
         return gossips
     return (gossips and entrant.entry.compresses) or not np.allclose(models, models[0], equal_nan=True)
 
@@ -110,7 +110,7 @@ def name_simpler_method(entrant: Entrant, choice: Choice) -> str:
     runner, task = _uncompressed_runner(entrant), _impulse_task(entrant)
     try:
         positions = [runner.displacement(task, settings, GAMMA, steps).mean() for steps in (1, 2, 3)]
-    except (Unsupported, UsageError, AttributeError):  # the step asks for more than gradients
+    except Unsupported, UsageError, AttributeError:  # the step asks for more than gradients
         return ""
     first, second, third = -np.diff([0, *positions]) / GAMMA
     if not 0 < third < second < first:
@@ -170,7 +170,7 @@ def _moves_like(reference: _Reference, entrant: Entrant, settings: Settings, ste
     expected = runner.displacement(task, reference.settings, reference.scale * GAMMA / L, steps, away=FAR_AWAY)
     try:
         actual = _uncompressed_runner(entrant).displacement(task, settings, GAMMA / L, steps, away=FAR_AWAY)
-    except (Unsupported, UsageError):
+    except Unsupported, UsageError:
         return False
     return np.allclose(actual, expected, rtol=ROUNDING, atol=0)
 

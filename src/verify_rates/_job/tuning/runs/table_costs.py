@@ -110,7 +110,7 @@ class TableCosts(Costs):
     def bits_per_step(self, choice: Choice) -> tuple[float, float]:
         """Return the bits that a worker sends and receives in a step, as a mean over the workers."""
         rounds, hyper = self._rounds_on(self._link, choice), self._hyper(choice)
-        given = self._base_network.sending(self._complete(choice)) | {"sampled": None}
+        given: dict = self._base_network.sending(self._complete(choice)) | {"sampled": None}
         if not rounds.is_asynchronous:
             sizes = {"d": self._base_network.entries, "dtype_bits": self._base_network.number_bits}
             collective = self._transport if rounds.timing.mean_count == rounds.n else None  # as for a sample

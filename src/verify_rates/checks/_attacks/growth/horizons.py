@@ -255,7 +255,7 @@ class HorizonSweep:
         for single_run in single_runs:
             try:
                 check = check_plane(evaluator.claim, constants | evaluator.family.where(single_run.point))
-            except (NotApplicable, Broken, Unsupported, UsageError):
+            except NotApplicable, Broken, Unsupported, UsageError:
                 continue
             if outcome(check) is Verdict.REFUTED:
                 return Refutation(check, path)

@@ -80,7 +80,7 @@ def _draw_near_best(domain: Domain, front: Front, rng: np.random.Generator) -> V
     """Draw a neighbour of the best point of some region; None while too few points are known."""
     if not front.peaks or front.points < POINTS_BEFORE_CLIMB:
         return None
-    _, stored = front.peaks[rng.choice(sorted(front.peaks))]
+    _, stored = front.peaks[str(rng.choice(sorted(front.peaks)))]
     peak = domain.read(stored)
     return domain.neighbour(peak, rng) if peak else None
 
@@ -89,7 +89,7 @@ def checked(check_at: Callable[[Values], Check], point: Values) -> Check:
     """Run a check at a point, and turn an exception into the status of the result."""
     try:
         return check_at(point)
-    except (NotApplicable, UsageError, Unsupported):
+    except NotApplicable, UsageError, Unsupported:
         status: str = State.NOT_APPLICABLE
     except Exception as error:  # the point counts as undecided, and the search goes on
         status = failure(f"{type(error).__name__}: {error}")

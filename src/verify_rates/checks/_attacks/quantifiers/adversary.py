@@ -197,7 +197,7 @@ class Adversary:
             check = check_parabolas(self.claim, problem, point, trials=0)
             self._spend(self.work_of_a_run)
             return Attempt(self._ratio(check, constants_of(self.claim, problem, symbols) | symbols), check)
-        except (NotApplicable, Unsupported, UsageError, ArithmeticError):
+        except NotApplicable, Unsupported, UsageError, ArithmeticError:
             return Attempt()
 
     def _ratio(self, check: Check, symbols: Numbers) -> float:

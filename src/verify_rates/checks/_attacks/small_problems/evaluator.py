@@ -149,7 +149,7 @@ class Evaluator:
         try:
             # A graph is the traced step, with a node for each operation.
             self.calls = max(len(graph.nodes) for graph in self.method.program.every(usual, ())) + FURTHER_CALLS
-        except (Untraceable, UsageError):
+        except Untraceable, UsageError:
             self.calls = UNTRACED_CALLS + FURTHER_CALLS
         self.calls_of_inner_step = (self.calls - FURTHER_CALLS) / turns_of(self.method, usual._asdict())
         measures_every_step = claim.measure != "grad_norm" and claim.take != "last"
@@ -191,7 +191,7 @@ class Evaluator:
             if not self.seen.runs and self.refusals.count(self.refusals[-1]) >= MOST_REFUSALS:
                 raise Unsupported(self.refusals[-1]) from None
             return {}
-        except (TypeError, ValueError):  # a late step may need plain numbers
+        except TypeError, ValueError:  # a late step may need plain numbers
             if not self.batching:
                 raise
             self.batching = Batching(self.batching - 1)

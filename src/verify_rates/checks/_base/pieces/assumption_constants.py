@@ -14,7 +14,7 @@ import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from numbers import Real
-from typing import Generic, NamedTuple, Self, TypeVar, cast
+from typing import NamedTuple, Self, cast
 
 import numpy as np
 from numpy import ndarray
@@ -33,8 +33,6 @@ ONE, GAP = "1", "gap"
 ROUNDING = 1e-12  # of a sum, relative to the sizes of its summands
 DISTANCES = 10.0 ** np.arange(-4, 8.1, 0.25)  # of the points of an estimate, relative to the last knot
 FAR, SETTLED = 8, 1.01  # an estimate is finite if the last few distances raise it by less than this factor
-
-_Key = TypeVar("_Key")
 
 
 class Workers(NamedTuple):
@@ -75,10 +73,10 @@ class _Atom(NamedTuple):
 
 
 @dataclass(frozen=True, eq=False)
-class _Sum(Generic[_Key]):
+class _Sum[Key]:
     """A linear combination.  Every other operation raises TypeError."""
 
-    parts: Mapping[_Key, Number]
+    parts: Mapping[Key, Number]
 
     __array_ufunc__ = None
 
@@ -190,7 +188,7 @@ class _Forms(World):
 def _read_form(function: Callable[..., object], keywords: Mapping[str, Number], world: _Forms) -> _Measured | None:
     try:
         form = function(_Vector({_Atom(X): 1.0}), world, **keywords)
-    except (Unsupported, TypeError, AttributeError, ValueError):  # an estimate calls it again, and shows a true mistake
+    except Unsupported, TypeError, AttributeError, ValueError:  # an estimate calls it again, and shows a true mistake
         return None
     return form if isinstance(form, _Measured) else None
 

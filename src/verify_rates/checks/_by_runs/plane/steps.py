@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import enum
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -17,8 +17,6 @@ from verify_rates.theory._quadratic.forms import Form
 from verify_rates.theory._quadratic.parabolas import Fields, Run
 
 MOST_BRANCHES, MOST_ROWS = 16, 40
-
-Vector = TypeVar("Vector")
 
 
 class Oracle(enum.IntEnum):
@@ -48,15 +46,15 @@ class EqualWorkers(World):
 
     reading = "a run of equal workers"
 
-    def mean(self, v: Vector) -> Vector:
+    def mean[Vector](self, v: Vector) -> Vector:
         return v
 
     spread = gossip = compress = mean
 
-    def consensus(self, x: Vector) -> Vector:
+    def consensus[Vector](self, x: Vector) -> Vector:
         return x
 
-    def delay(self, q: tuple[Vector, ...], v: Vector) -> tuple[tuple[Vector, ...], Vector]:
+    def delay[Vector](self, q: tuple[Vector, ...], v: Vector) -> tuple[tuple[Vector, ...], Vector]:
         return ((*q[1:], v), q[0]) if q else (q, v)
 
     def chance(self, p: float) -> bool:
@@ -64,11 +62,11 @@ class EqualWorkers(World):
             raise Unsupported("a run of equal workers tosses no coins")
         return True
 
-    def sample(self, v: Vector, p: float) -> Vector:
+    def sample[Vector](self, v: Vector, p: float) -> Vector:
         self.chance(p)
         return v
 
-    def each(self, p: float, a: Vector, b: Vector) -> Vector:
+    def each[Vector](self, p: float, a: Vector, b: Vector) -> Vector:
         return self.sample(a, p)
 
 
@@ -150,7 +148,7 @@ def places_of(run: Run) -> list[str]:
     return [name for name, kind in run.method.kinds.items() for _ in range(run.hyper.tau if kind.is_queue else 1)]
 
 
-def state_from(run: Run, vectors: Iterator[Vector]) -> Fields:
+def state_from[Vector](run: Run, vectors: Iterator[Vector]) -> Fields:
     fields = [
         tuple(next(vectors) for _ in range(run.hyper.tau)) if kind.is_queue else next(vectors)
         for kind in run.method.kinds.values()

@@ -76,9 +76,9 @@ def case_at(claim: Claim, where: Point) -> Case:
     numbers = {name: value for name, value in values.items() if not isinstance(value, list)}
     with np.errstate(all="ignore"):
         actual = premises.constants(problem, numbers)
-        for failure, holds in premises.conditions(problem, actual, numbers):
+        for reason, holds in premises.conditions(problem, actual, numbers):
             if not np.all(holds):
-                raise NotApplicable(failure)
+                raise NotApplicable(reason)
     method, steps = get_method(claim.method), steps_of(claim, values)
     hyper = method.hypers(**hyper_of(claim, values))
     keep_defaults(claim, where, hyper_of(claim, values))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Sequence
 from itertools import combinations, pairwise, permutations, product
-from typing import TypeVar, cast
+from typing import cast
 
 import numpy as np
 
@@ -22,7 +22,6 @@ RATE_MARGIN = 1e-5  # nearer to 0 or 1, an eigenvalue in doubles has too few dig
 
 Name = str | tuple[str | int, ...]  # "eta", or with indices ("delay", i, t)
 Constant = float | Sequence[float] | None  # of all functions, or of each
-Thing = TypeVar("Thing")
 _LISTS = (list, tuple, np.ndarray)
 
 
@@ -247,7 +246,7 @@ class Adversary:
         v = np.array([self._number(1), *(self._ask(name, (*index, j), cases.SIGNED) for j in range(1, d))])
         return 2 * np.outer(v, v) / sq(v) - np.eye(d)
 
-    def _show(self, name: Name, value: Thing) -> Thing:
+    def _show[Thing](self, name: Name, value: Thing) -> Thing:
         if self._trial.shows:
             stem, index = split(name)
             kept = value.copy() if isinstance(value, (np.ndarray, list)) else value  # the theorem may change it
@@ -257,7 +256,7 @@ class Adversary:
                 self._trial.varying.add(label)
         return value
 
-    def _build_once(self, build: Callable[[], Thing]) -> Thing:
+    def _build_once[Thing](self, build: Callable[[], Thing]) -> Thing:
         """What is built before the first draw is the same on every path."""
         if self._path.draws:
             return build()

@@ -141,7 +141,7 @@ class Precise:
 def to_precise(x: float | np.ndarray) -> float:
     """Stand in for ``float`` and ``np.float64``."""
     if isinstance(x, (list, np.ndarray)) and np.size(x) != 1:
-        return np.frompyfunc(Precise, 1, 1)(x)
+        return cast(float, np.frompyfunc(Precise, 1, 1)(x))
     return cast(float, Precise(x.item() if isinstance(x, np.ndarray) else x))
 
 
@@ -173,11 +173,13 @@ class _Library:
         if name in ("array", "asarray") and options.get("dtype", args[-1]) is to_precise:
             return np.frompyfunc(Precise, 1, 1)(args[0])
         if "linalg" in (getattr(self._original, "__module__", None) or ""):  # LAPACK rounds on integers too
-            args = tuple(np.frompyfunc(Precise, 1, 1)(a) if isinstance(a, np.ndarray) else a for a in args)
+            args = tuple(
+                cast(np.ndarray, np.frompyfunc(Precise, 1, 1)(a)) if isinstance(a, np.ndarray) else a for a in args
+            )
         options = {key: float if value is to_precise else value for key, value in options.items()}
         try:
             result = self._original(*args, **options)
-        except (TypeError, AttributeError):
+        except TypeError, AttributeError:
             doubles = [np.array(a, dtype=float) if isinstance(a, (Precise, list, np.ndarray)) else a for a in args]
             result = self._original(*doubles, **options)
         if isinstance(result, (float, np.ndarray)) and np.asarray(result).dtype == float:

@@ -42,7 +42,7 @@ def find_supremum(expression: Expression, d: int, trial: Trial, line: int) -> fl
     if is_careful:
         try:
             return _derive(along_axes, knots, trial.number(1))
-        except (TypeError, AttributeError, ValueError):
+        except TypeError, AttributeError, ValueError:
             trial.premise = f"the supremum in line {line} was only estimated, and may be larger"
     point, best = [on_axis[0] for on_axis in knots], -inf
     for j in [*range(d)] * (2 if is_careful and d > 1 else 1):

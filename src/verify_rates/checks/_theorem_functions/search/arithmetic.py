@@ -67,7 +67,7 @@ def _is_cause(runner: Runner, plain: Evaluation, name: str, suspects: Sequence[s
         try:
             with _refined(runner, suspects.__contains__, shrinkage), _limit_lines(runner, most_lines):
                 run = other.run(plain.trial.case, MOST_WORK + plain.trial.work, 0 if seeds else MOST_OUTCOMES, seeds)
-        except (Skip, UsageError):
+        except Skip, UsageError:
             continue
         finally:
             runner.spent += other.spent
@@ -128,7 +128,7 @@ def _refine(value: object, choose: Choose, shrinkage: float) -> object:
 
 def _refine_code(code: CodeType, choose: Choose, refine: Callable[[object], object]) -> CodeType:
     """Refine the constants, and attributes as in ``np.float32``."""
-    attributes = {step.argval for step in dis.get_instructions(code) if step.opname in ("LOAD_ATTR", "LOAD_METHOD")}
+    attributes = {step.argval for step in dis.get_instructions(code) if step.opname == "LOAD_ATTR"}
     renamed = {name: "float64" for name in SHORT_FORMATS if name in attributes and choose(name)}
     names = tuple(renamed.get(name, name) for name in code.co_names)
     constants = tuple(map(refine, code.co_consts))

@@ -152,7 +152,7 @@ def _evaluate(
     try:
         with ctx.workprec(bits), replacing(runner.namespaces, intervals.list_stand_ins):
             runner.theorem(let)
-    except (Skip, ZeroDivisionError):
+    except Skip, ZeroDivisionError:
         let.ratio = enclose(0)
     finally:
         clear_caches(runner.namespaces)

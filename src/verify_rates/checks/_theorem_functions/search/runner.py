@@ -149,7 +149,7 @@ class Runner:
             except (Skip, OverflowError, FloatingPointError) as error:
                 self._count_drop(error if isinstance(error, Skip) else Skip(OVERFLOW))
                 break
-            except (Exception, SystemExit):  # the other searches report a mistake in the user's code
+            except Exception, SystemExit:  # the other searches report a mistake in the user's code
                 continue
             finally:
                 self.choices |= trial.choices
@@ -224,7 +224,6 @@ class Runner:
             return count
 
         before, tracer = self.spent, sys.gettrace()
-        sys._getframe().f_trace_opcodes = True  # Python 3.12 reports none unless some frame has asked before
         sys.settrace(count)
         try:
             for case in cases:

@@ -39,7 +39,7 @@ def stated(claim: Claim, point: Json) -> Json | None:
     data["domain"] = {name: [value] for name, value in point.items() if name in known}  # so that they stay known
     try:
         data["method"] = _method_data(get_method(claim.method), point)
-    except (Untraceable, Unsupported, UsageError):
+    except Untraceable, Unsupported, UsageError:
         return None
     return plain(data)
 

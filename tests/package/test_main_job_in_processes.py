@@ -1,13 +1,10 @@
-"""The main job, its copies and its processes.  CI also runs this file on the newest Python that we list.
+"""The main job, its copies and its processes.
 
 Pickles, bytecode and annotations change with the version of Python, and these paths rest on them.
 """
 
 import copy
 import pickle
-import re
-import tomllib
-from pathlib import Path
 from typing import NamedTuple
 
 import pytest
@@ -15,10 +12,8 @@ import pytest
 import verify_rates as vr
 from verify_rates.solvers._caching import result_cache
 
-ROOT = Path(__file__).parents[2]
 
-
-@pytest.mark.exhaustive  # on the oldest Python, other tests cover each part
+@pytest.mark.exhaustive  # other tests cover each part
 def test_a_sweep_is_kept_copied_and_shared_among_processes(tmp_path, monkeypatch, caplog):
     class State(NamedTuple):
         x: vr.Shared
@@ -42,9 +37,3 @@ def test_a_sweep_is_kept_copied_and_shared_among_processes(tmp_path, monkeypatch
     assert checks.plot(str(tmp_path / "bounds.png")).axes
     for other in (copy.deepcopy(checks), pickle.loads(pickle.dumps(checks)), vr.guarantee(e, over=over, jobs=1)):
         assert [one.time_to() for one in other.values()] == [one.time_to() for one in checks.values()]
-
-
-def test_the_makefile_names_the_newest_python_that_we_list():
-    classifiers = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["classifiers"]
-    newest = max(map(int, re.findall(r"Python :: 3\.(\d+)", " ".join(classifiers))))
-    assert f"NEWEST_PYTHON := 3.{newest}\n" in (ROOT / "Makefile").read_text()
