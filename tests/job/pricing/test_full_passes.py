@@ -121,6 +121,7 @@ def test_exact_gradients_cost_one_gradient_each():
     assert pace(experiment(svrg, batch=None)) == pytest.approx(2 + 1 / M + LATENCY)
 
 
+@pytest.mark.slow
 def test_a_ledger_has_the_passes_of_the_workers_whose_point_has_moved():
     def ends_of_a_run(steps):
         return vr.simulate(experiment("ec_lsvrg", hyper={"p": 0.4}, compressor=threshold, steps=steps, seeds=1))

@@ -67,6 +67,7 @@ def test_laq_takes_the_published_steps_and_pays_for_its_uploads(engine, patience
     assert n * run.bits[0, -1] == uploads * (32 + 4 * D) + (n * steps - uploads)
 
 
+@pytest.mark.slow  # the clock of its arrivals is compiled
 @pytest.mark.parametrize("engine", ENGINES)
 def test_fedasync_mixes_by_the_age_of_each_arrival(engine):
     clients, rounds, H = Clients(), 40, 2
