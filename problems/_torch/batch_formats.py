@@ -135,8 +135,6 @@ def _conversions(nest: object, dtype: torch.dtype) -> list[torch.dtype | None]:
 
 def _arguments(module: nn.Module) -> list[str]:
     """The names that ``forward`` takes, and "**" if it takes any others."""
-    if schema := getattr(module.forward, "schema", None):  # of TorchScript
-        return [argument.name for argument in schema.arguments[1:]]
     parameters = inspect.signature(module.forward).parameters.values()
     return ["**" if one.kind is one.VAR_KEYWORD else one.name for one in parameters]
 

@@ -64,8 +64,6 @@ def copy_of(module: nn.Module, loss: Loss) -> Copy:
     hooks = [list((weight._backward_hooks or {}).values()) for weight in trained_weights(module).values()]
     copier = _Copier(module, [loss, hooks])
     copied = called("copying the module", copy.deepcopy, module, copier.memo)
-    for tensor in (tensor for tensor in copied.parameters() if not tensor.is_leaf):
-        tensor.detach_().requires_grad_()  # TorchScript's copy would pass its gradient on to the original
     called("copying the loss, which reads the module,", copier.fill_twins)
     return Copy(copied, *called("copying the loss, which reads the module,", copier.rebound, (loss, hooks)))
 

@@ -266,9 +266,8 @@ def _is_separable(model: Model, samples: Samples) -> bool:
 
 
 def _capacity(model: Model, samples: Samples) -> int:
-    """The results inside TorchScript cannot be seen.  In half precision, a larger pass would round differently."""
-    is_scripted = any(isinstance(layer, torch.jit.ScriptModule) for layer in model.module.modules())
-    if is_scripted or any(dtype.itemsize < 4 for dtype in _formats(model)):
+    """In half precision, a larger pass would round differently."""
+    if any(dtype.itemsize < 4 for dtype in _formats(model)):
         return 1
     model.set_mode(dropout=True, batch_statistics=True)
     memory = Memory()

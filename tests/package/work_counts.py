@@ -92,6 +92,8 @@ def counted(name):
             JOBS[name]()
     counts = Counter(modules=len(sys.modules) - modules)
     for entry in profile.getstats():
+        if isinstance(entry.code, str):  # a built-in function
+            continue
         file, function = entry.code.co_filename, entry.code.co_name
         kinds = {
             "calls": file.startswith(vr.__path__[0]),

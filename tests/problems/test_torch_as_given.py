@@ -190,17 +190,6 @@ def test_evaluation_mode_stays_and_is_named(caplog):
     assert "evaluation mode" in caplog.text
 
 
-@pytest.mark.filterwarnings("ignore:.*torch.jit")
-def test_a_scripted_module_is_measured_like_its_source():
-    module, pair, held_out = network(nn.BatchNorm1d(8), nn.Dropout()), samples(), samples()
-    source, scripted = (
-        vr.torch_problem(one, cross_entropy, [pair], batch=128, held_out=held_out)
-        for one in (module, torch.jit.script(module))
-    )
-    np.testing.assert_allclose(end_of(scripted), end_of(source), atol=1e-5)
-    assert scripted.held_out_value(source.start) == pytest.approx(source.held_out_value(source.start), rel=1e-3)
-
-
 @pytest.mark.parametrize("draw", [random.random, np.random.rand])
 def test_a_module_may_draw_from_python_and_numpy(draw):
     module = network()

@@ -126,12 +126,12 @@ def test_random_augmentation_follows_the_seed():
 
 
 def test_muon_takes_the_step_of_pytorchs_muon(monkeypatch):
-    monkeypatch.setattr(torch.Tensor, "bfloat16", torch.Tensor.clone)  # this rounding changes its step by 5 %
     module, (inputs, labels) = network(bias=False).float(), samples()
     problem = problem_of(module, clients=[(inputs, labels)])
     run = vr.simulate("muon", problem, {"gamma": 0.1}, steps=1)
     rows = (np.random.default_rng((0, 0)).spawn(1)[0].random(8) * 40).astype(int)
     nn.functional.cross_entropy(module(inputs[rows].float()), labels[rows]).backward()
+    monkeypatch.setattr(torch, "bfloat16", torch.float32)  # this rounding changes its step by 5 %
     torch.optim.Muon(module.parameters(), lr=0.1, weight_decay=0).step()
     error, step = (np.linalg.norm(x - flat(module)) for x in (run.final["x"][0], problem.start))
     assert error < 1e-4 * step  # five iterations in float32 inflate a rounding error up to 500 times

@@ -115,8 +115,10 @@ def _by_growth(solution: Solution) -> Ends:
     """Bound the size of an instance, and see whether the value grows with this bound."""
     for magnification in MAGNIFICATIONS:
         by_size = _by_size(solution.question, magnification)
-        if by_size is None:
+        if by_size is None and magnification == 1:
             break
+        if by_size is None:  # at such sizes, rounding decides whether a solve succeeds
+            continue
         growth = _growth(by_size)
         if growth > MIN_GROWTH:
             status = Status.UNBOUNDED if growth > LINEAR_GROWTH else Status.UNCONTROLLED
