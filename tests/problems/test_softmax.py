@@ -28,7 +28,7 @@ def test_the_minimiser_and_its_accuracy_are_those_of_scikit_learn(rows):
 
     training, test = (rows[:80], LABELS[:80]), (rows[80:], LABELS[80:])
     problem = get_problem("softmax", data=training, held_out=test, n=4, lam=0.01)
-    model = LogisticRegression(C=1 / (0.01 * 80), fit_intercept=False, solver="newton-cg", tol=1e-12).fit(*training)
+    model = LogisticRegression(alpha=0.01 * 80, fit_intercept=False, solver="newton-cg", tol=1e-12).fit(*training)
     np.testing.assert_allclose(problem.constants.x_star, model.coef_.T.ravel(), atol=1e-7)
     runs = vr.simulate("gd", problem, {"lr": "1/L"}, steps=600, every=600, measures=["distance", "held_out_accuracy"])
     assert runs.values["distance"][0, -1] < 1e-9

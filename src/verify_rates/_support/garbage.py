@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import atexit
 import gc
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import cache
@@ -25,4 +26,9 @@ def collected_rarely() -> Iterator[None]:
 @cache
 def skip_last_collection() -> None:
     """Only for a process that this package owns.  The system frees its memory anyway."""
-    atexit.register(gc.freeze)
+    atexit.register(_freeze)
+
+
+def _freeze() -> None:
+    if "triton" not in sys.modules:  # PyTorch loads it, and it prints each object that is left as a leak
+        gc.freeze()

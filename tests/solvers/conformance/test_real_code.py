@@ -108,6 +108,13 @@ def test_no_library_is_loaded_before_it_is_needed():
 
 
 @pytest.mark.slow
+def test_a_command_that_has_loaded_pytorch_ends_quietly():
+    words = ["conforms", "examples/real_code.py:adamw", "adam", "gamma=0.01", "wd=0.1"]
+    done = subprocess.run([sys.executable, "-m", "verify_rates.cli", *words], cwd=ROOT, capture_output=True, text=True)
+    assert done.stdout.startswith("conforms") and "leaked" not in done.stderr
+
+
+@pytest.mark.slow
 def test_a_scheduler_is_stepped():
     assert vr.conforms(halving, "gd", {"gamma": lambda t: 0.5 * 0.5 ** (t // 5)})
     assert vr.conforms(halving, "gd", {"gamma": 0.5}).step == 6
