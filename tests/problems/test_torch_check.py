@@ -22,6 +22,7 @@ pytestmark = pytest.mark.slow
 @pytest.fixture(autouse=True)
 def seeded():
     pytest.importorskip("torch").manual_seed(0)
+    FAMILIES.pop("model", None)  # another file's test may have left one
     yield
     FAMILIES.pop("model", None)
 
