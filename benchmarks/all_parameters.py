@@ -5,8 +5,6 @@
 Kept certificates that still serve stay as they are.  A claim takes seconds, and at most the time that is set here.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 

@@ -1,7 +1,5 @@
 """Rates from Lyapunov functions, against AutoLyap: python benchmarks/contraction.py [--docs]"""
 
-from __future__ import annotations
-
 import importlib.util
 import sys
 import time

@@ -6,8 +6,6 @@ The proved limit is the longest step that was found to have the factor 1 - gamma
 product of the Perron vectors.  Beyond the limit of quadratics, some workers with the curvatures mu and L diverge.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

@@ -4,8 +4,6 @@ A full run takes a few minutes on one core; ``--help`` lists the options. L = 1 
 the row's step size, for any number of workers from 2.
 """
 
-from __future__ import annotations
-
 import argparse
 import csv
 import itertools

@@ -5,8 +5,6 @@
 Without a name, it asks about the first twenty methods of tests/support/published.py.  That takes ten CPU minutes.
 """
 
-from __future__ import annotations
-
 import argparse
 import logging
 import sys

@@ -5,8 +5,6 @@ Every case has its own process.  It needs Linux or macOS, and 3 GB of memory.
 python benchmarks/large.py [--examples 100000 1000000]
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import resource

@@ -9,8 +9,6 @@ The theorems are split by a checksum of their papers' names.  The search was dev
 after the first 40 draws of the second.
 """
 
-from __future__ import annotations
-
 import argparse
 import fnmatch
 import random

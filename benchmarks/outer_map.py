@@ -3,8 +3,6 @@
 Every factor is checked in fractions.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Iterable, Iterator

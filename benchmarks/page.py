@@ -1,7 +1,5 @@
 """README.md in this folder has one section for each benchmark."""
 
-from __future__ import annotations
-
 import datetime
 import os
 import re

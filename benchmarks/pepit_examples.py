@@ -5,8 +5,6 @@ Each side builds and solves every problem.
 PEPit runs its own example files, with the arguments of their ``__main__``.
 """
 
-from __future__ import annotations
-
 import argparse
 import contextlib
 import gc

@@ -1,7 +1,5 @@
 """How the cost of a rate grows with the delay, the local steps and the state's fields."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from typing import NamedTuple

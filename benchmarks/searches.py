@@ -3,8 +3,6 @@
 A miss only lowers the score.  The exit code is 1 for a wrong verdict, or if a released theorem is no longer found.
 """
 
-from __future__ import annotations
-
 import argparse
 import enum
 import itertools

@@ -6,8 +6,6 @@
 JAX is measured if it is installed.  Three jobs on dense data follow, with error feedback and with local SGD.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib.util
 import itertools

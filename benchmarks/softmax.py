@@ -5,8 +5,6 @@
 It prints the CPU microseconds for one step of one worker, without compilation.  The best of the repeats counts.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import time

@@ -5,8 +5,6 @@
 Only the rows that match a pattern are computed again. Without a pattern all are, which takes some minutes.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import sys

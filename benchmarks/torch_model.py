@@ -5,8 +5,6 @@ Every case has its own process.  It needs Linux, and 2 GB of memory.
 python benchmarks/torch_model.py [--docs]
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import resource

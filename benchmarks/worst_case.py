@@ -4,8 +4,6 @@ Run ``python benchmarks/worst_case.py`` (options: ``--steps 5 10 20 40 --repeats
 solves ``max f(x_N) - f*`` over L-smooth convex f with ``||x_0 - x*|| <= 1`` at step 1/L; the truth is ``L/(4 N + 2)``.
 """
 
-from __future__ import annotations
-
 import argparse
 import importlib.metadata
 import math

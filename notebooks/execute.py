@@ -1,7 +1,5 @@
 """Execute notebooks and store their outputs in place: python notebooks/execute.py NOTEBOOK.ipynb ..."""
 
-from __future__ import annotations
-
 import base64
 import io
 import os

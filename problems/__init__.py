@@ -1,7 +1,5 @@
 """What methods run on: objectives with exactly known constants, data loading and sharding."""
 
-from __future__ import annotations
-
 import dataclasses
 import importlib
 import inspect

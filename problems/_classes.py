@@ -1,7 +1,5 @@
 """What the classifiers compute from their scores, which have a row for each sample and a column for each class."""
 
-from __future__ import annotations
-
 import math
 from types import ModuleType
 

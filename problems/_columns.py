@@ -2,8 +2,6 @@
 duals of ridge and support vector machines, and the lasso.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from dataclasses import dataclass

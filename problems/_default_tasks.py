@@ -1,7 +1,5 @@
 """The tasks that nobody has to name: the one on a user's data, and the two of a comparison that is given no data."""
 
-from __future__ import annotations
-
 from verify_rates.problems import get_problem
 from verify_rates.solvers.oracle import Oracle
 

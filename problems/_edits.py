@@ -4,8 +4,6 @@ Data that were changed in place, as by ``problem.A *= 2``, are refused.  Before 
 and flipping some labels is a common one, so the arrays are not read-only.
 """
 
-from __future__ import annotations
-
 import zlib
 from functools import cached_property
 

@@ -1,7 +1,5 @@
 """The slope of a loss along a line, from its values alone.  It shares no blind spot with any code for gradients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

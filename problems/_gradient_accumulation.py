@@ -3,8 +3,6 @@
 Once B batches have as many samples as a worker holds, a full pass over them costs the same and has no noise.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from fractions import Fraction

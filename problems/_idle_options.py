@@ -1,7 +1,5 @@
 """The options of a problem that have an effect only beside another, as alpha has beside shards=dirichlet."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from verify_rates.errors import UsageError

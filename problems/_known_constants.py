@@ -1,7 +1,5 @@
 """Which constants of a problem are known.  An unknown one has the value that is true of every function."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from verify_rates.solvers.oracle import Constants, Oracle

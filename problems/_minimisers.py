@@ -4,8 +4,6 @@ No search is trusted.  The gradient g at its result x proves ``||x - x*|| <= ||g
 on x* is widened by this radius.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 

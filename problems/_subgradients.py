@@ -4,8 +4,6 @@ At a corner, ``grads`` gives one subgradient among many.  So it need not vanish 
 shows that a point is none.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

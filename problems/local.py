@@ -1,7 +1,5 @@
 """Functions that are smooth on every ball but not on the whole space.  Their constants refer to a given ball."""
 
-from __future__ import annotations
-
 import abc
 import math
 from typing import Any, NamedTuple

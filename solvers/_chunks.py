@@ -1,7 +1,5 @@
 """Vectors in pieces of equal length, and the orthonormal DCT-II on a piece."""
 
-from __future__ import annotations
-
 import math
 from functools import lru_cache
 from typing import Any

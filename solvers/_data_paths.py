@@ -1,7 +1,5 @@
 """Which files a name of data stands for.  Both the readers and the keys of kept results need to know."""
 
-from __future__ import annotations
-
 import glob
 import os
 import re

@@ -4,8 +4,6 @@ A vector v is a matrix ``U S V'``, row by row.  Its factors are ``A = U S^(1/2)`
 are stated as changes of ``A B``, since the factors themselves are not unique.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import ModuleType
 

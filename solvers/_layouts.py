@@ -7,8 +7,6 @@ is a matrix row by row, with the largest divisor of d up to ``rows`` as its heig
 NumPy and compiled code run these same functions, so they use plain loops.  Their ``v`` has one vector in each row.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from types import ModuleType
 

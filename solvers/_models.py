@@ -1,7 +1,5 @@
 """Fits a method and a compressor to a model that consists of tensors.  Without shapes, both stay as they are."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from dataclasses import replace
 from typing import cast

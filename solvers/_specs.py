@@ -1,7 +1,5 @@
 """Texts such as topk(k=12) or ring:3: a name with parameters."""
 
-from __future__ import annotations
-
 import math
 import re
 from typing import Any

@@ -6,8 +6,6 @@ of each vector: shared, per-worker or a queue.  ``paths_at`` also checks the num
 few times stand for all; it "drifts" if no finite list does.  ``repeats`` asks it whether all rounds are alike.
 """
 
-from __future__ import annotations
-
 import math
 import numbers
 from collections.abc import Callable, Hashable, Iterable, Iterator

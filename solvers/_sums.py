@@ -4,8 +4,6 @@ Every worker has its own first term.  The same holds for a term whose name ends 
 All workers share the other terms.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

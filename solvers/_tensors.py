@@ -1,7 +1,5 @@
 """Where a model's tensors lie in its vector.  They follow each other, and each is stored row by row."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from functools import lru_cache

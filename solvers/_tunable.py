@@ -1,7 +1,5 @@
 """How a method declares the values that are tuned beside its learning rate."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import KW_ONLY, dataclass

@@ -1,7 +1,5 @@
 """The parts of a question that a step never uses, such as a compressor for a step that does not compress."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 

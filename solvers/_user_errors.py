@@ -1,7 +1,5 @@
 """Report a mistake in a user's function in one sentence."""
 
-from __future__ import annotations
-
 import dis
 import inspect
 import os

@@ -5,8 +5,6 @@ A problem holds ``n p_i``, so that equal workers have the weight 1 and their res
 A step that cannot weigh its averages gets scaled losses instead; ``_engine/weighted_steps.py`` says which.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from typing import cast

@@ -1,7 +1,5 @@
 """Measures of a state.  A measure is ``measure(s, w, h) -> scalar``, written in the words of a step."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

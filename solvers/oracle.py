@@ -4,8 +4,6 @@ The array engine calls the vectorised methods; the compiled engine calls one ker
 that a method is compiled once and then runs on every problem with every compressor.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from types import ModuleType
 from typing import NamedTuple, Protocol

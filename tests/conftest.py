@@ -1,7 +1,5 @@
 """For all tests: one thread for the linear algebra, which is set before the package loads."""
 
-from __future__ import annotations
-
 import gc
 import math
 import os

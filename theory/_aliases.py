@@ -5,8 +5,6 @@ put into gamma and H, and defines ``lr = gamma`` and ``K = H``.  A parameter als
 of its name would be misread, as a momentum m would be for a count.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 from typing import get_type_hints

@@ -3,8 +3,6 @@
 It is written down before it runs.  All times come from ``vr.compare``, so every method is tuned alike.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """The assumptions that a paper brings itself, and the weights of its workers."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Callable, Collection, Mapping

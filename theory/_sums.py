@@ -1,7 +1,5 @@
 """The classes of a sum with their constants, from the text that a user wrote."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from typing import Any

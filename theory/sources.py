@@ -4,8 +4,6 @@ A paper is called wrong only if its own text was read and the witness meets ever
 :meth:`Erratum.stands` is that rule.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,7 +1,5 @@
 """The error of real runs beside the bound that we prove for a paper's optimiser, over the steps."""
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Iterator

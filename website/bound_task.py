@@ -4,8 +4,6 @@ A bound for nonconvex functions gets shifted cosines, and one for strongly conve
 and the differences between the workers are as large as the bound allows.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Mapping

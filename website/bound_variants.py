@@ -3,8 +3,6 @@
 A restated step leaves something open, such as the updates that a copy lacks.  So the method that it covers runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 

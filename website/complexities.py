@@ -4,8 +4,6 @@ python website/complexities.py               check the stored certificates, and 
 python website/complexities.py NAME ...      search for these theorems again, and store them
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import tomllib

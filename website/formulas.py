@@ -1,7 +1,5 @@
 """The formulas of a page as MathML, so that the site needs no script and no network for them."""
 
-from __future__ import annotations
-
 import html
 import re
 

@@ -1,7 +1,5 @@
 """Write the gallery of methods into docs/gallery: each method's rule, its proved rate, and runs under that rate."""
 
-from __future__ import annotations
-
 import argparse
 import inspect
 import io

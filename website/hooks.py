@@ -4,8 +4,6 @@ The pages are written to be read in the repository, so their links lead to noteb
 Each of these gets a page here.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Write the manual's table of what combines, from the table that gives the refusals: python website/limits.py"""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

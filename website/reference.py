@@ -3,8 +3,6 @@
 Each page has an outline in ``outlines/``, whose links are relative to the finished page.  A function below fills it.
 """
 
-from __future__ import annotations
-
 import inspect
 import pkgutil
 import re

@@ -4,8 +4,6 @@ A snapshot is a stored page, figure, table or notebook.  Its last digits depend 
 so docs/snapshots.json names both, and the site prints them under the page.
 """
 
-from __future__ import annotations
-
 import datetime
 import json
 import platform

@@ -1,7 +1,5 @@
 """An executed notebook as a page.  Nothing is run: the page shows the stored outputs."""
 
-from __future__ import annotations
-
 import base64
 import re
 from dataclasses import dataclass, field

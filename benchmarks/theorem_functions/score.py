@@ -9,8 +9,6 @@ A statement is flagged if it is refuted, has a violation without a proof, or nee
 A search that is merely too weak for a pass flags nothing.
 """
 
-from __future__ import annotations
-
 import argparse
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The ways to train, and the loop that both the tuning and the race run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """CPU time and peak memory of Streaming DiLoCo in one fragment, on 25M weights."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from statistics import median
 

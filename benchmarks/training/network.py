@@ -5,8 +5,6 @@ process that holds it for the latency, so the kernel needs no netem.  TCP is CUB
 The namespaces have no names, so the kernel removes them with their last process, however that ends.
 """
 
-from __future__ import annotations
-
 import ctypes
 import fcntl
 import json

@@ -4,8 +4,6 @@ The time counts all threads of a rank.  The memory includes the model and its gr
 first, so both leave out the compiler.
 """
 
-from __future__ import annotations
-
 import gc
 import itertools
 import math

@@ -1,7 +1,5 @@
 """Seconds and bytes of a step against ``timeline`` and ``traffic``.  A sleep and random numbers are the gradient."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator

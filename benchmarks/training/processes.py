@@ -1,7 +1,5 @@
 """Forked ranks.  They share the parent's imports, and end with it or after a fixed time."""
 
-from __future__ import annotations
-
 import ctypes
 import json
 import multiprocessing

@@ -1,7 +1,5 @@
 """Train with each entrant's tuned settings over the slow network, and record the held-out loss against the clock."""
 
-from __future__ import annotations
-
 import math
 import multiprocessing
 import time

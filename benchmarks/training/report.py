@@ -1,7 +1,5 @@
 """The figure and the tables of docs/findings/training.md, from the stored results."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 from pathlib import Path

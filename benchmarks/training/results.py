@@ -1,7 +1,5 @@
 """The stored rows of each part, with the machine and its load."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterable

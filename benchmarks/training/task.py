@@ -3,8 +3,6 @@
 The text of 1611 comes from Debian's package bible-kjv.  All that is here was fixed before the first run.
 """
 
-from __future__ import annotations
-
 import re
 from functools import cache
 

@@ -4,8 +4,6 @@ The runs are those of the race, but on the loopback interface.  Their clock is t
 a batch, so only that needs an idle machine.  All entrants get the same search, on one seed that the race does not use.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator

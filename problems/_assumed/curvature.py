@@ -7,8 +7,6 @@ inequalities by more than rounding can.  All workers search at once, each in its
 few samples propose the steepest direction, which saves most passes.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 This is a second reading of the way from a problem to its class.  It needs no point at which a constant is attained.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

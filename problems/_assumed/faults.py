@@ -1,7 +1,5 @@
 """Find a constant of a bound that the problem contradicts."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

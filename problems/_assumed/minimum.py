@@ -8,8 +8,6 @@ and each worker's gradient at x* is within L r of that at y.  With convexity alo
 ``<g, y - x*> >= 0``.  If the radius leaves D in doubt, L-BFGS looks for a better y.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from functools import partial

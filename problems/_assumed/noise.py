@@ -3,8 +3,6 @@
 A few draws only raise a suspicion.  A fault needs a betting test on fresh ones, whose level holds for all tails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import NamedTuple

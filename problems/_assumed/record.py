@@ -1,7 +1,5 @@
 """The numbers that a bound assumes of a problem and of its start."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -3,8 +3,6 @@
 No measurement depends on the number under test.  So one survey serves all bounds and all settings of a call.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Hashable
 from contextlib import suppress

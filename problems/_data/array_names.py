@@ -1,7 +1,5 @@
 """Which arrays of an .npz file hold the samples, the labels and the clients, for training or for testing."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from contextlib import suppress

@@ -3,8 +3,6 @@
 A reader only sets such columns aside.  They become features after all files are joined, so every client gets the same.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Data by client: the clients' samples are joined, and later dealt to the workers again."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

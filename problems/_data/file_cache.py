@@ -1,7 +1,5 @@
 """One question needs its data several times, so the last files are read only once while they stay as they are."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import time

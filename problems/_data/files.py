@@ -1,7 +1,5 @@
 """The bytes of a data file with their checksum, and its text."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 

@@ -1,7 +1,5 @@
 """What the files of a folder or a pattern stand for, and which are not read."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """Samples in NumPy's files, Parquet, LEAF's JSON and DataFrames.  Nothing is ever unpickled."""
 
-from __future__ import annotations
-
 import io
 import json
 import math

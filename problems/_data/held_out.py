@@ -3,8 +3,6 @@
 Both parts are raw here.  So the features can then be standardised by the training rows alone.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 Such a file says neither how many columns it has, nor whether it counts them from 0 or from 1.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

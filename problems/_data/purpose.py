@@ -1,7 +1,5 @@
 """Whether data are read for training or for testing.  For test data, the training data have settled much."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

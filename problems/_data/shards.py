@@ -1,7 +1,5 @@
 """How samples are dealt to workers; every worker gets at least one."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import numpy as np

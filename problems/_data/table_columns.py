@@ -1,7 +1,5 @@
 """Which column of a table holds the labels, which the clients, and which the features."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection, Sequence

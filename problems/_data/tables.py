@@ -1,7 +1,5 @@
 """Samples from a table: one row a sample, one column the label, and numbers or categories in all others."""
 
-from __future__ import annotations
-
 import math
 import os
 import re

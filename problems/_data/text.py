@@ -1,7 +1,5 @@
 """A text becomes numbered tokens."""
 
-from __future__ import annotations
-
 import gzip
 import hashlib
 import re

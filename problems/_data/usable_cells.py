@@ -4,8 +4,6 @@ A row with a missing value is left out and counted, unless most rows would go.  
 cannot use, so that one refusal names them all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ The parts are listed from the container itself, and the reader only says which o
 overlooks is named too, and gets a warning.  What it has used is counted again in the finished data set.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from itertools import chain

@@ -1,7 +1,5 @@
 """A user's value and gradient functions as kernels; imported by ``compiled()`` alone, because Numba takes a second."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

@@ -3,8 +3,6 @@
 A batch of a large table waits for the memory.  Four rows are four streams, which the processor fetches side by side.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from llvmlite import ir
 from numba import types

@@ -1,7 +1,5 @@
 """Compiled gradients under accumulation.  The number of gradients is data, so one compilation serves them all."""
 
-from __future__ import annotations
-
 from functools import cache
 
 import numpy as np

@@ -5,8 +5,6 @@ order of the vectorised code: the batch of a worker, or its additive noise coord
 ``params`` = (additive noise, batch, high, low, p, then what the family needs).
 """
 
-from __future__ import annotations
-
 import math
 from functools import cache
 

@@ -4,8 +4,6 @@
 each sample, so that the innermost loops run over the samples.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Compiled gradients and values of the nonconvex families, with the conventions of ``gradients.py``."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

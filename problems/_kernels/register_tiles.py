@@ -5,8 +5,6 @@ the factors.  On a processor with shorter registers LLVM splits the vectors.  Al
 same format, float32 or float64.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import reduce
 

@@ -5,8 +5,6 @@ them with one random number.  So we draw Poisson counts whose sum falls a little
 missing samples one by one.  For m samples that takes about ``m + 2 sqrt(batch)`` random numbers.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A random member of a class, so that a run takes the same description as a worst case.  It is no worst instance."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """The terms of a sum in a run: regularisers, sets, linear operators, and users' own."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass

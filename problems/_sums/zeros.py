@@ -1,7 +1,5 @@
 """The solution of a sum, by generalised forward-backward splitting (Raguet, Fadili, Peyre 2013)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

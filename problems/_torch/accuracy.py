@@ -3,8 +3,6 @@
 The right answers do not depend on the weights.  So they are read once, and a measurement only runs the module.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -5,8 +5,6 @@ counts if the loss depends on it, and its label is the class that the loss would
 entropy, that is asked in its place, since smoothing and class weights blur the derivative of the whole.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator, Sequence

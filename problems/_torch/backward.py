@@ -4,8 +4,6 @@ Such a pass reaches weights that the graph of the loss does not show.  ``autogra
 give them no gradient; only a plain ``backward()`` does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from verify_rates._support.lazy_imports import later

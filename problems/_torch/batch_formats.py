@@ -4,8 +4,6 @@ A batch is (inputs..., targets), or a dict.  The signature of ``forward`` sugges
 The first one on which the module runs is taken, and numbers keep their format unless it runs on no form with them.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from typing import Literal, NamedTuple

@@ -1,7 +1,5 @@
 """What a pass does, as seen from the functions of PyTorch that it calls."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext

@@ -5,8 +5,6 @@ the user's module, which never moves.  If any function names a part of the modul
 globals and closures of their own that hold the parts of the copy.
 """
 
-from __future__ import annotations
-
 import copy
 import functools
 import inspect

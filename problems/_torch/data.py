@@ -1,7 +1,5 @@
 """One client's samples for a PyTorch model: how they are drawn, read, and divided into batches."""
 
-from __future__ import annotations
-
 import copy
 import math
 from collections.abc import Sequence

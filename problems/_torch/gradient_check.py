@@ -1,7 +1,5 @@
 """A model's gradient is held against differences of its loss, since a plain loop shares the faults of autograd."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Tensors in tuples, lists and dicts, as rows and batches hold them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 
 import numpy as np

@@ -4,8 +4,6 @@ The derivatives by these probes show which label the loss pairs with which score
 do, since a loss is flat where they are surely right.
 """
 
-from __future__ import annotations
-
 import copy
 import itertools
 from collections.abc import Iterator, Mapping, Sequence

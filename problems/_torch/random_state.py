@@ -1,7 +1,5 @@
 """The global generators, from which modules and Datasets draw: PyTorch's, Python's and NumPy's."""
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ The loop reads rows one by one, calls ``backward`` and ``eval``, and converts no
 is.  It runs at points next to the start, and the module is put back afterwards.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager

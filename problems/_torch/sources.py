@@ -1,7 +1,5 @@
 """What a user gives as a client: tensors, a Dataset, a list of rows, or a DataLoader with its sampler."""
 
-from __future__ import annotations
-
 import copy
 import itertools
 import numbers

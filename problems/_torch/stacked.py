@@ -5,8 +5,6 @@ with each model's weights on that model's batch.  It is used only for a module t
 ``models_in_a_pass`` expects a gain.  Everything else takes a plain loop.
 """
 
-from __future__ import annotations
-
 import math
 import warnings
 import zlib

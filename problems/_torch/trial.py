@@ -1,7 +1,5 @@
 """A few passes of the copy show how it takes a batch, what a pass may take, and whether its runs would be wrong."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """Whole data sets for a PyTorch model: one that is dealt to the clients, and the test sets of several as one."""
 
-from __future__ import annotations
-
 import math
 import os
 from collections.abc import Iterator, Mapping, Sequence, ValuesView

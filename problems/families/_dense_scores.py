@@ -4,8 +4,6 @@ A model is (features, classes).  One pass gives the losses or accuracies of many
 matter, which saves the product for one class.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The problems of a sweep hold large samples once, and search once for what follows from them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Large dense arrays in shorter formats.  A batch waits for the memory, so these make long runs faster."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from verify_rates._support.calls import once_for_each_object

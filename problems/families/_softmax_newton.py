@@ -7,8 +7,6 @@ Their preconditioner works in the principal axes of the samples.  On the leading
 classes coupled.  On the others, where the regulariser matters most, every sample counts with the mean curvature.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

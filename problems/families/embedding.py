@@ -1,7 +1,5 @@
 """Embedding tables whose rows are used by Zipf's law: batches make sparse gradients, all constants are known."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from functools import cached_property

@@ -2,8 +2,6 @@
 The singular values give its minimum.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """A function on which methods are about as slow as their theorems allow."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from types import ModuleType

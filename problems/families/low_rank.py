@@ -1,7 +1,5 @@
 """A quadratic whose minimiser is a matrix of low rank."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import ClassVar

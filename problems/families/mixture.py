@@ -1,7 +1,5 @@
 """Anisotropic Gaussian mixtures: the negative log-likelihood of a sample as a function of the means."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from functools import cached_property

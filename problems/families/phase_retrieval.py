@@ -1,7 +1,5 @@
 """Real phase retrieval: a quartic loss that is smooth only on balls, with a planted minimiser that is exact."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from types import ModuleType

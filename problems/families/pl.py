@@ -1,7 +1,5 @@
 """Functions that satisfy the Polyak-Lojasiewicz inequality without being strongly convex: null spaces and waves."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from functools import cached_property, lru_cache

@@ -1,7 +1,5 @@
 """Quadratics with chosen constants."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from fractions import Fraction

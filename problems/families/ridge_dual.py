@@ -1,7 +1,5 @@
 """The dual of ridge regression.  Each sample has one unknown, and each worker holds some samples."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Adversarial families: one scalar function in every coordinate, shifted for each worker."""
 
-from __future__ import annotations
-
 import abc
 import math
 from dataclasses import dataclass

@@ -8,8 +8,6 @@ raises Refused, or returns plain data with a ``sentence`` such as
 That the scripts are the steps of the named method is not checked here.  ``certificates.confirm`` traces it again.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

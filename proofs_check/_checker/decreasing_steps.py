@@ -17,8 +17,6 @@ The *floor* is the term of a bound that does not fade, and "its functions" are t
 compares the functions at gamma and at gamma/R (``_check_growth``), the constants (``_check_charges``), and the floors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 from typing import NamedTuple, cast

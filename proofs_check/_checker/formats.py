@@ -12,8 +12,6 @@ The formats ``rate`` and ``long rate`` only change their name.  So {"format": "v
 for its seal, and is then read as {"format": "verify-rates rate 3", ...}.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import cast
 

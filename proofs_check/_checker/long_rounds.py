@@ -27,8 +27,6 @@ A *place* is one vector of the state.  ``LongRate.descent`` reads the pieces, an
 those of each ``_link``.  Both enter S by ``_store``.  The other inequalities are those of ``rates.py``.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Sequence
 from fractions import Fraction

@@ -26,8 +26,6 @@ rounds, and ``check_at_numbers`` compares the result with the stated bound.  ``_
 whole argument.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from fractions import Fraction

@@ -22,8 +22,6 @@ For example, the step size 20/(t + 40) has the shift 40, and is u0/2.
 ``_check_bound`` compares the last level with the stated bound, and ``check_remainders`` tests the matrices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 from typing import cast

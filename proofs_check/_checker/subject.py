@@ -21,8 +21,6 @@ Rounds may differ:
     squares       the places that hold Adam's running means of squares (``steps/adam_quotient.py``)
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.formulas import Values

@@ -6,8 +6,6 @@ descent leaves  (gamma/L - gamma^2) |g|^2.  Such matrices are collected first, a
 whole box (``algebra/matrices.py``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple

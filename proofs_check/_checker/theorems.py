@@ -17,8 +17,6 @@ So normalised SGD has, for every r > 0 and 0 < gamma <= r/L,
     "bound": {"factor": "1", "start": {"D": "1/gamma"}, "floor": {"1": "2*r", "sigma2": "1/(n*r)"}}.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from fractions import Fraction

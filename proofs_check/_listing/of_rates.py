@@ -1,7 +1,5 @@
 """The start, the steps and the measure of a certificate of a rate.  ``_checker/subject.py`` describes its fields."""
 
-from __future__ import annotations
-
 import itertools
 import json
 from collections.abc import Iterator, Sequence

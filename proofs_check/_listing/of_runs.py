@@ -1,7 +1,5 @@
 """The run in a certificate of a worst case or in a chain.  It holds no rule for a step, only the points of one run."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Check a certificate whose method or measure is not known here."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from verify_rates.errors import UsageError

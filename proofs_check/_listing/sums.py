@@ -1,7 +1,5 @@
 """Linear combinations as text."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

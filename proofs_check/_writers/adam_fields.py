@@ -1,7 +1,5 @@
 """What a certificate of a rate says about Adam's running means of squares."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import cast
 

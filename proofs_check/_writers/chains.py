@@ -9,8 +9,6 @@ with compression, proposes the potentials and the multipliers of every link.  Th
 ``Link.settled`` makes the function values cancel, and :mod:`verify_rates.proofs_check.chain_checker` decides.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace

@@ -11,8 +11,6 @@ The checker derives the inequalities of the functions and of the compressor from
 This file and ``theory._symbolic.interpreters`` define the words separately, so a mistake in one shows as a difference.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from fractions import Fraction

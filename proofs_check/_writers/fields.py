@@ -8,8 +8,6 @@ Fractions are stored as text.  ``_question`` reads a certificate back, so that i
 compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from decimal import ROUND_CEILING

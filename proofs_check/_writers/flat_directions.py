@@ -5,8 +5,6 @@ A Gram form has no room for rounding in such a direction.
 Its products with that direction must cancel exactly, as function values do, so they are moved among the values.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction

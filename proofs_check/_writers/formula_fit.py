@@ -4,8 +4,6 @@ A guess is no proof: it fits the numbers that it was given and may be wrong betw
 of :class:`verify_rates.proofs_check.scripts.proof.Proof`, which accepts or refuses it for all parameters.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence

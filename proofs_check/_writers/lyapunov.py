@@ -6,8 +6,6 @@ writes the choice of features as plain data, and ``read_features`` reads it.  ``
 fractions, and evaluates it like any measure, on unknown vectors or in Lean's terms.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from fractions import Fraction

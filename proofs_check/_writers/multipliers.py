@@ -10,8 +10,6 @@ neither the goal nor another inequality uses, leaves none.  ``_without_idle_answ
 drop the inequalities of such unknowns.  ``neighbours`` picks the few pairs that most proofs need.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Mapping, Sequence
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """What a certificate of a rate says about its operators."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 
 from verify_rates.solvers._operators.declaration import BuiltIn, Operator, near_of, of_one_call, of_two_calls

@@ -7,8 +7,6 @@ with the mean 0, whose *law* is "noise", "compressor", "sample" or "coin".  For 
 This tracing only writes down what is drawn, and in which order things happen.  The checker derives independence.
 """
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 from typing import Any, NoReturn

@@ -7,8 +7,6 @@ orthogonal in expectation to every *settled* (not random) vector v, so ``sqnorm`
 a new unknown, which ``risen`` ties to the value at the settled point and to the variance around it.
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import Any
 

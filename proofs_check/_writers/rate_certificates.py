@@ -6,8 +6,6 @@ the multipliers of the inequalities, and the bound, all in fractions.  ``certify
 ``confirm_rate`` also traces the named method again, and refuses a certificate whose scripts are not its steps.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

@@ -6,8 +6,6 @@ that runs reach.  ``written_rate`` writes all that in fractions, and *seals* it 
 steps also has a *storage*: a second function, which carries the descent from each local step to the next (a *link*).
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import defaultdict
 from collections.abc import Mapping

@@ -9,8 +9,6 @@ may be rounded.  ``Rows.balanced`` then makes the function values cancel exactly
 fractions are tried, and the search is repeated without the *idle* inequalities, whose multipliers are 0.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Iterator, Mapping, Sequence

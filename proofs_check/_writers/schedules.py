@@ -7,8 +7,6 @@ quadratic forms are semidefinite for every round.  A hash *seals* the result.  `
 certificate, and compares it with the method.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from fractions import Fraction
 from typing import cast

@@ -12,8 +12,6 @@ constants, such as the start D and the noise sigma2.
 ``statement_of`` reads a certificate back.  ``formula`` and ``expression`` convert between SymPy and its text.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import re

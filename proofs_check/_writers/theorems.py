@@ -10,8 +10,6 @@ semidefinite.
 lists of its oracle calls.  So ``confirm_theorem`` traces the named method again, and compares.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
 import sympy as sp

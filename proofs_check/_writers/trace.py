@@ -8,8 +8,6 @@ its multipliers are added elsewhere.  The *world* that answers the step's operat
 ``arguments`` and ``conditions`` read the question back from a certificate, so that it can be traced again and compared.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from fractions import Fraction

@@ -8,8 +8,6 @@ other draws or between workers.  The *settled* part of a vector is what remains 
 less its bound, and products with a draw that vanish on average (``_null``).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A class of functions in Lean: its hypotheses, and the inequalities that a certificate takes from them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The claims of the catalogue that Lean proves for all parameters, and where their statements are."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 NOTE = "proved in Lean for all parameters"

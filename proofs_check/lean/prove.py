@@ -12,8 +12,6 @@ The last is an induction on three certificates: a Lyapunov function falls by rho
 bounds it.  It carries along the linear *relations* between the fields that every run keeps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """A theorem as one file that needs nothing but Lean, and Lean's verdict on it."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

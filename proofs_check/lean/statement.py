@@ -6,8 +6,6 @@ gives the lines that take single steps from it again.  ``link`` adds the lemma o
 ``theorem`` joins the statement, called ``Claim``, with its proof.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby

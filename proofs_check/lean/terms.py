@@ -6,8 +6,6 @@ holds a vector for each worker. «0» marks the index of a step, which ``timed``
 inner products, function values and a constant.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """Lemmas for proof scripts: expectations, squared sums, and induction over steps."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -13,8 +13,6 @@ where R2 = ||x_0 - x*||^2.  EC-LSVRG reduces the variance, and has no term D1.
 Names in capitals are expectations, and gap is f(x) - f*.  The proof is our own; ``proof.py`` says how to read a step.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

@@ -14,8 +14,6 @@ the further time Cm.  It suffices to try each of the workers' times as the lengt
 The proof is our own; ``proof.py`` says how to read a step.  A batch is not empty, so some worker works.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

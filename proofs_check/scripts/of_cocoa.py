@@ -14,8 +14,6 @@ For b = 1, c = 1/2 and eps = 0.1, the second phase takes 76 rounds and the third
 ``cocoa`` goes through the phases.  The proof is our own; ``proof.py`` says how to read a step.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

@@ -16,8 +16,6 @@ Source: derived, steps (a) to (d) as in the paper's file.  ``proof.py`` says how
 expectations.  ``delta = 1/(1+u)`` with u > 0 (at delta = 1 no error arises).
 """
 
-from __future__ import annotations
-
 import sympy as sp
 
 from verify_rates.proofs_check.scripts.lemmas import expectation, power_mean

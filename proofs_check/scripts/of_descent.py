@@ -13,8 +13,6 @@ Source: de Klerk, Glineur, Taylor (2017, 2020), whose relative error of the grad
 read a step.  Ranges are written in nonnegative symbols: ``gamma = top/(1 + u)``, ``L = mu + e``, ``s = 1/(1 + k)``.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

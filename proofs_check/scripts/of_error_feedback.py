@@ -18,8 +18,6 @@ In the first, D is x - x*.  ``de``, ``dg`` and ``dv`` are deviations.  ``proof.p
 Source: Berg Thomsen, Taylor, Dieuleveut (2025, Theorems 1 and 2 for one worker; 2026 for n workers).
 """
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 import sympy as sp

@@ -16,8 +16,6 @@ cause (the "bias").  Each part contracts, and the sum over the steps gives the t
 Source: recalled and derived again, as in the paper's file.  ``proof.py`` says how to read a step.
 """
 
-from __future__ import annotations
-
 import sympy as sp
 
 from verify_rates.proofs_check.scripts.lemmas import expectation, geometric_sum, telescope

@@ -19,8 +19,6 @@ F0 is the first gap, and M the mean of the workers' gradients at their own model
 The proof is our own; ``proof.py`` says how to read a step.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

@@ -15,8 +15,6 @@ a round, and ``_disagreement`` bounds E, both through W.  In ``loscar`` the desc
 The proof is our own.  It gives 2 and 2 in the places of 4 and 16.  ``proof.py`` says how to read a step.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

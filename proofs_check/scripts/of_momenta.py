@@ -14,8 +14,6 @@ beta = 0.9 has spread = 9, and needs gamma <= 1/(36*L).  The other letters are t
 The proof is our own; ``proof.py`` says how to read a step.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

@@ -19,8 +19,6 @@ The minimiser x* is 0.  Products are expectations and means over the workers.  A
 deviation of a worker's vector from the mean.  ``proof.py`` says how to read a step.
 """
 
-from __future__ import annotations
-
 import sympy as sp
 
 from verify_rates.proofs_check.scripts.lemmas import expectation, power_mean, telescope

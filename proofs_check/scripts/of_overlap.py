@@ -19,8 +19,6 @@ So at beta = 0.9, one round of delay lowers the limit of c from 3.8 to 0.1.
 The proof is our own; ``proof.py`` says how to read a step.  Names in capitals are expectations.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

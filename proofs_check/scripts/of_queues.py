@@ -15,8 +15,6 @@ Lyapunov function V.  ``_checker/steps/queues.py`` states the lemma in full, and
 The proof is our own.
 """
 
-from __future__ import annotations
-
 import sympy as sp
 
 from verify_rates.proofs_check.scripts.lemmas import expectation, power_mean

@@ -18,8 +18,6 @@ mean over the workers. It splits into the product of the means and the product o
 ``_convex`` is the inequality of two points of a smooth convex function, and ``proof.py`` says how to read a step.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import sympy as sp

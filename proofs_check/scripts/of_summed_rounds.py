@@ -20,8 +20,6 @@ to a method.
 The proofs are our own.
 """
 
-from __future__ import annotations
-
 import sympy as sp
 
 from verify_rates.proofs_check.scripts.lemmas import expectation, power_mean

@@ -15,8 +15,6 @@ That the inequalities in ``by`` follow from what ``p.assume`` states is left to 
 ``@proof`` registers a script, ``proofs`` collects those of the files ``of_*.py``, and ``run_proofs`` runs them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import html
 import importlib

@@ -7,8 +7,6 @@ A hash of the code would not do.  It misses a file or an environment variable th
 harmless log.  The calls miss only a change that shows at none of their points.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import suppress

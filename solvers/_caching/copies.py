@@ -1,7 +1,5 @@
 """The one way in which results are pickled and copied.  A pickle is meant for the version that wrote it."""
 
-from __future__ import annotations
-
 import functools
 import io
 import math

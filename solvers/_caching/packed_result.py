@@ -1,7 +1,5 @@
 """The base of results that can be copied.  It loads the pickler late, since `--help` imports some results."""
 
-from __future__ import annotations
-
 import pickle
 from typing import Self, SupportsIndex, cast
 

@@ -1,7 +1,5 @@
 """Finished work is kept on disk, so that a stopped call goes on, and a similar one repeats nothing."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 from collections.abc import Callable

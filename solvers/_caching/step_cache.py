@@ -1,7 +1,5 @@
 """A cache in memory for what follows from a method's step."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable
 from functools import lru_cache, wraps
 from typing import cast

@@ -6,8 +6,6 @@ as a loop and runs it once for each script.  For ``in_processes`` it starts a pr
 records.
 """
 
-from __future__ import annotations
-
 import inspect
 import io
 import os

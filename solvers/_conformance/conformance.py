@@ -6,8 +6,6 @@ and a long run, and repeats them in float64 if the code uses less.  At a differe
 that remove it.  Otherwise it checks that a small change of each hyper-parameter would have shown.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -5,8 +5,6 @@ the prepared gradients of ``w`` (its "script").  ``strategy_loop`` serves both o
 and ``flwr.serverapp``, with stand-ins for what a server would provide.
 """
 
-from __future__ import annotations
-
 import copy
 import logging
 import random

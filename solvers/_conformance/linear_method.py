@@ -8,8 +8,6 @@ The result repeats its cycle for ever, or does so after some first steps (``late
 read.  Its ``Witness`` runs the code again when a question has another number of workers.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ A step is one gradient of every worker.  The answers do not depend on x, so roun
 and processes need no callback.
 """
 
-from __future__ import annotations
-
 import enum
 import logging
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The model that real code gets: a vector of d numbers, as named matrices and vectors."""
 
-from __future__ import annotations
-
 import enum
 import math
 from typing import NamedTuple

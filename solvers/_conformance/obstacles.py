@@ -5,8 +5,6 @@ contradicts these weights, ``obstacle`` finds the cause.  It tests in turn wheth
 points add and scale with the inputs, whether zero inputs give 0, and whether the workers can be exchanged.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

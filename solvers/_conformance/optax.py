@@ -4,8 +4,6 @@
 of tensors and the nested parameters that Optax expects.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterator, Sequence
 

@@ -5,8 +5,6 @@ A loop is a generator that yields its model after each step.  ``optimiser_loop``
 casts to a coarse format, since a comparison must allow for their rounding.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager

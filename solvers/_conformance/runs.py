@@ -5,8 +5,6 @@ models, the places of its gradients, and the vectors that it compresses; a ``Wor
 ``runs_of`` runs it, and refuses code whose workers show their points at different steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

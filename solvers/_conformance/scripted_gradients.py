@@ -5,8 +5,6 @@ where they were asked for.  ``ScriptedWorld`` carries out the method's operation
 masks and the sampled workers of the code.
 """
 
-from __future__ import annotations
-
 from typing import cast
 
 import numpy as np

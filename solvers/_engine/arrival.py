@@ -7,8 +7,6 @@ Runs that go on for longer must also not leave the target again: ``lasting_recor
 ``accurate_from`` of an error without noise.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

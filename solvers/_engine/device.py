@@ -7,8 +7,6 @@ Only the proximal step waits for the device.  It solves ``x - v + gamma grad f_i
 residual, and halves their length whenever the residual does not fall enough.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace

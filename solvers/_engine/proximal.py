@@ -1,7 +1,5 @@
 """The proximal step in a run. Both engines use this one function."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from verify_rates.errors import UsageError

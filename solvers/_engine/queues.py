@@ -4,8 +4,6 @@ A queue of tau items is a window that slides along an array of 2 tau items.  It 
 shown, so it suits only a step that reads its queues through ``delay`` alone.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from types import ModuleType
 from typing import NamedTuple

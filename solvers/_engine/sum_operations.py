@@ -5,8 +5,6 @@ proximal step from v to x shows that ``(v - x)/gamma`` is a subgradient at x.  T
 later gradient at x agrees with them.  ``implicit`` takes such a step for several terms at once.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Mapping, Sequence

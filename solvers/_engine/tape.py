@@ -8,8 +8,6 @@ sum over them is known after it.  A per-worker value needs an (n, d) array only 
 descent, phase 1 adds up the gradients one by one, and phase 2 updates the model.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

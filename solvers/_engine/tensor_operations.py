@@ -5,8 +5,6 @@ A world is the object that carries out the operations of a step.  The usual one 
 ``world_for`` chooses it if the method has been given the shapes of the tensors.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Runs trials in threads.  One thread does a whole trial, so the numbers do not depend on the number of threads."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 

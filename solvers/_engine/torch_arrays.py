@@ -1,7 +1,5 @@
 """PyTorch as the array library of an engine."""
 
-from __future__ import annotations
-
 from functools import partial
 from types import ModuleType
 

@@ -1,7 +1,5 @@
 """``lr`` as another name for the hyper-parameter ``gamma``."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from verify_rates.errors import UsageError

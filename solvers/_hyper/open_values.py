@@ -1,7 +1,5 @@
 """Which of a method's real hyper-parameters are left to the tuning, and what they are called."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from verify_rates.solvers._tracing.graph import Hyper, Untraceable

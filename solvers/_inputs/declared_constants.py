@@ -1,7 +1,5 @@
 """Read the constants that a user declares for a problem."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any

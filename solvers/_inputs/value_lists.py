@@ -1,7 +1,5 @@
 """The one reader of lists and ranges of values, such as ``1,2,4``, ``10ms|1s``, ``[0.1, 1]`` and ``1:16:5``."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

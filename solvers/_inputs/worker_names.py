@@ -3,8 +3,6 @@
 Numbers are names only beside other numbers, and the numbers 0 to n - 1 may always stand for the places in that order.
 """
 
-from __future__ import annotations
-
 import abc
 import hashlib
 import re

@@ -4,8 +4,6 @@ The rest of the package sees only the wrapper.  That is hashable, shares no arra
 members of its protocol.  So an attribute such as ``batch`` or ``terms`` may mean whatever its author likes.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable
 from typing import ClassVar

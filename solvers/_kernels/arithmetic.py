@@ -9,8 +9,6 @@
 variables whose memory nothing else can see, and ``_replacement`` chooses the call that replaces a line.
 """
 
-from __future__ import annotations
-
 import operator
 from collections import defaultdict
 from functools import cache

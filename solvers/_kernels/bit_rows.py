@@ -5,8 +5,6 @@ choices, whereas a list of columns needs memory accesses for every entry.  A row
 :func:`packed` makes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Building blocks for fast loops: bits of numbers, scratch memory, prefetching, exponentials and logarithms."""
 
-from __future__ import annotations
-
 from llvmlite import ir
 from numba import njit, types
 from numba.core import cgutils

@@ -5,8 +5,6 @@ they read, a user's file with its local imports, the files in this folder, and t
 An edit recompiles only what it affects.
 """
 
-from __future__ import annotations
-
 import ast
 import atexit
 import enum

@@ -6,8 +6,6 @@ state ``s <- a s + c mod 2^128`` itself, for LANES draws at once if the processo
 those that NumPy would draw.
 """
 
-from __future__ import annotations
-
 import ctypes
 import sys
 from functools import cache

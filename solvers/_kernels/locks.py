@@ -1,7 +1,5 @@
 """Processes that share a cache folder take turns, so that one does a piece of work and the others read its result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Kernels whose result is multiplied by the worker's scale.  The n scales, and then n, follow the problem's params."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from typing import cast

@@ -1,7 +1,5 @@
 """Vectors of eight numbers in LLVM's language, for the kernels that Numba cannot vectorise by itself."""
 
-from __future__ import annotations
-
 import numpy as np
 from llvmlite import ir
 from numba.core import cgutils

@@ -5,8 +5,6 @@ entry is the upper 32 bits of its size; as integers, keys have the order of the 
 that finds the 16 largest keys.  LANES is the number of floats in a vector register.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 

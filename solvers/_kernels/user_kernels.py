@@ -5,8 +5,6 @@ function to be called in one, and ``fixed`` compiles the kernel.  ``snapshot`` c
 first, so that Numba sees the present values of their globals.  ``meaning`` registers the code of an operation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache as cached
 from types import CellType, FunctionType, ModuleType

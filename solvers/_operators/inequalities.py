@@ -3,8 +3,6 @@
 The vectors of a call stand in numbered slots.  Proofs fill them with unknown vectors, and tests with arrays.
 """
 
-from __future__ import annotations
-
 import numbers
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ sign gives ``||g||_1``, normalising gives ``||g||``, orthogonalising gives the n
 function that computes it at the mean model.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable

@@ -6,8 +6,6 @@ the result and any auxiliary vectors.  It also tests the flags, such as whether 
 an operator that draws random numbers it tests averages.  ``check_operator`` raises at the first fault.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from fractions import Fraction

@@ -8,8 +8,6 @@ A ``Path`` adds the values of the numbers at one h and t.  ``interpret`` perform
 ``digest`` hashes them.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import operator

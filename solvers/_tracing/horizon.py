@@ -4,8 +4,6 @@ Beyond them a user's step may be undefined, like a table of step sizes, or very 
 clock of such a step is read only up to this "horizon".  A clock that was cut short never counts as complete.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import numbers

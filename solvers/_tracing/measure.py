@@ -8,8 +8,6 @@ gets the graph, and any other calls the function.  ``graphs_of`` lists the graph
 ``_guarded`` checks that.
 """
 
-from __future__ import annotations
-
 import collections
 import functools
 from collections.abc import Callable, Sequence

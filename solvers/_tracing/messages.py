@@ -5,8 +5,6 @@ the update rule can write ``c^t`` for what enters and ``c^(t-tau)`` for what lea
 queues in the graphs, which list the step's operations, and ``messages_of`` chooses their letters.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple

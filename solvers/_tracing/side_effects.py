@@ -8,8 +8,6 @@ call under a profiler and compares the slots before and after.  It reports a "fl
 that is never read is harmless.  ``fingerprint`` hashes the code and all that it reaches, for the keys of kept results.
 """
 
-from __future__ import annotations
-
 import collections
 import dis
 import enum

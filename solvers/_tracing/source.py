@@ -6,8 +6,6 @@ any operation on vectors, since those may draw or send.  If a test goes the othe
 function, which is written when it is first needed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import lru_cache
 from types import CodeType

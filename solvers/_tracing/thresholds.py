@@ -5,8 +5,6 @@ writes a graph with this operator in place of its numbers.  The two sides may be
 differences show that they differ by v, as in ``where(w, (g - b) @ (g - b) >= c, g, b)``.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Hashable, Sequence
 from dataclasses import replace

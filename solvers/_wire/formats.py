@@ -6,8 +6,6 @@
 3. A field that never forgets, such as a control variate, would add up all errors.  What enters it is not rounded.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Collection

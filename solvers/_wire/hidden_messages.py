@@ -4,8 +4,6 @@ It might read other workers' vectors, which nobody has sent, or give a row of ze
 calls on random arrays show both.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@
 back.  Weights travel as their difference from the last common ones, which the run keeps in a further field.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from typing import NamedTuple, get_type_hints
 

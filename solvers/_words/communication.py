@@ -1,7 +1,5 @@
 """Operations that average, compress or delay what workers send."""
 
-from __future__ import annotations
-
 from verify_rates.errors import UsageError
 from verify_rates.solvers._words.state import Kind
 

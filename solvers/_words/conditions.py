@@ -1,7 +1,5 @@
 """Operations by which a step describes many possible runs: free vectors, and conditions on them."""
 
-from __future__ import annotations
-
 
 def free(w, v):
     """Any vector of the same kind as v.  A worst case picks it within the conditions of ``require``;

@@ -1,7 +1,5 @@
 """Operations that read a vector as a matrix or in another basis."""
 
-from __future__ import annotations
-
 
 def dct(w, v, chunk):
     """Orthonormal DCT-II of consecutive pieces, each as long as the largest divisor of d that is at most ``chunk``.

@@ -1,7 +1,5 @@
 """The operations of a measure, ``measure(s, w, h) -> scalar``.  There ``grad`` is the full gradient."""
 
-from __future__ import annotations
-
 
 def optimum(w):
     """A minimiser ``x*`` of ``f = mean_i f_i``, shared.

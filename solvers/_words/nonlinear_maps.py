@@ -1,7 +1,5 @@
 """Operations on the entries or the length of a vector, such as signs, clipping and quotients."""
 
-from __future__ import annotations
-
 
 def sign(w, v):
     """Entrywise sign, 0 at 0.

@@ -1,7 +1,5 @@
 """Operations that ask the functions: gradients, proximal and implicit steps, searches and linear maps."""
 
-from __future__ import annotations
-
 
 def grad(w, x, of=""):
     """Every worker's (stochastic) gradient, ``(n, d)``, at a shared point or at each worker's own point.

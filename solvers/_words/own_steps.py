@@ -1,7 +1,5 @@
 """A worker's own count of local steps, which differs from H in a run with epochs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from verify_rates.solvers._words.interpreter import C, Forwarding, N, V, World

@@ -1,7 +1,5 @@
 """Operations that toss coins or sample workers."""
 
-from __future__ import annotations
-
 
 def chance(w, p):
     """A coin that all workers share: True with probability ``p``.

@@ -5,8 +5,6 @@ A message counts its payload in float32 (32 bits a number) and its indices (``ce
 themselves stay in the working precision, so that rounding is never mistaken for compression.
 """
 
-from __future__ import annotations
-
 import inspect
 import math
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The compressors that work in tiles or on matrices, for a model that consists of tensors."""
 
-from __future__ import annotations
-
 import math
 from abc import abstractmethod
 from collections.abc import Callable, Sequence

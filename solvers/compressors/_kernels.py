@@ -3,8 +3,6 @@
 Every kernel draws from ``gen`` by ``gen.random()`` alone, in the order in which the array version draws on the host.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numba import njit
 

@@ -1,7 +1,5 @@
 """The number format in which a user's function computes, so that its rounding is not taken for a fault."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Measure how a user's compressor rounds.  One that sends short floats keeps its class only within their range."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """A compressor for each direction.  The uplink is ``compress`` of per-worker vectors, the downlink of shared ones."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass

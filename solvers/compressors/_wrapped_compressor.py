@@ -1,7 +1,5 @@
 """The wrapper of an object that follows ``Compressor``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from numbers import Integral
 from types import ModuleType

@@ -2,8 +2,6 @@
 one-bit signs.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -2,8 +2,6 @@
 with a sound test for random compressors.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass

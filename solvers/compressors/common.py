@@ -1,7 +1,5 @@
 """The compressors of the literature."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

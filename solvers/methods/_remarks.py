@@ -4,8 +4,6 @@ Each remark stands there in a dict by the method's name.  An answer may print it
 problem, so it must name its own conditions.
 """
 
-from __future__ import annotations
-
 import enum
 import sys
 from collections.abc import Callable

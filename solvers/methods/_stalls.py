@@ -7,8 +7,6 @@ tell a stall from slow progress.
 All runs begin at 0.  A proof must hold for every multiple of the centres, since ``fitted`` scales them into the class.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import NamedTuple

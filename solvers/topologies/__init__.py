@@ -1,7 +1,5 @@
 """Topologies by name or by hand: fixed graphs, graphs that change, and those of a user's files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

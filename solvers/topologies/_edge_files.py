@@ -1,7 +1,5 @@
 """A graph from a file with one edge a line."""
 
-from __future__ import annotations
-
 import re
 
 import networkx as nx

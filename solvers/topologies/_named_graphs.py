@@ -1,7 +1,5 @@
 """A graph whose nodes are the workers' names."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Sequence

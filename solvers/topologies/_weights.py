@@ -1,7 +1,5 @@
 """Mixing weights as people hold them: in float32, in another library's array, or on the edges of a graph."""
 
-from __future__ import annotations
-
 import networkx as nx
 import numpy as np
 

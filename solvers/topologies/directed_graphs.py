@@ -1,7 +1,5 @@
 """Directed graphs.  ``gossip`` averages what a worker hears, and ``push`` splits what it sends."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property

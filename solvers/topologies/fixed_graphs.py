@@ -1,7 +1,5 @@
 """Fixed topologies: a connected graph of n workers, its symmetric mixing matrix, and its spectrum."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Topologies that change in every step, periodically or at random.  A single graph need not be connected."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import warnings

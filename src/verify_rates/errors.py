@@ -1,7 +1,5 @@
 """The errors that reach a user as one sentence, and the checks of arguments that raise them."""
 
-from __future__ import annotations
-
 import difflib
 import numbers
 from collections.abc import Iterable

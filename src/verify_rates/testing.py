@@ -2,8 +2,6 @@
 and assertions that show the shrunk case.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace

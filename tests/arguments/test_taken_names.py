@@ -1,7 +1,5 @@
 """A user's method may have the name of a built-in one.  Neither is ever taken for the other."""
 
-from __future__ import annotations
-
 import json
 import pickle
 import subprocess

@@ -1,7 +1,5 @@
 """Other systems, unusable folders, closed pipes and compressed files."""
 
-from __future__ import annotations
-
 import bz2
 import gzip
 import lzma

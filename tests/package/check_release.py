@@ -1,7 +1,5 @@
 """Build both archives, and run the wheel outside the checkout.  `make release-check` runs this."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The README for a package index, where a relative link or picture leads nowhere."""
 
-from __future__ import annotations
-
 import re
 
 LINK = re.compile(r"\[(?P<text>[^\]\n]+)\]\((?!\w+:|#)(?P<file>[^)#\s]+)(?P<anchor>#[^)\s]*)?\)")

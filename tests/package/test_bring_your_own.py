@@ -2,8 +2,6 @@
 usable by name everywhere, tested before they are believed.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

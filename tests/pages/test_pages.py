@@ -1,7 +1,5 @@
 """Pages of the papers: complete, linked, generated from the record, and compared with what is stored."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import re

@@ -4,8 +4,6 @@ The data have classes of unequal size, raw columns, weights and small regularise
 search short, since the bounds must not depend on its success.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

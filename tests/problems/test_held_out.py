@@ -1,7 +1,5 @@
 """The option ``held_out`` of the problems on samples: a share of them, or test data."""
 
-from __future__ import annotations
-
 import json
 import math
 import pickle

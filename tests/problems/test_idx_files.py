@@ -1,7 +1,5 @@
 """Folders of IDX files, as MNIST and its relatives come, and the splits of FedAvg's and SCAFFOLD's papers."""
 
-from __future__ import annotations
-
 import gzip
 import re
 import tracemalloc

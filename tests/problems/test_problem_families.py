@@ -2,8 +2,6 @@
 constants against brute force.
 """
 
-from __future__ import annotations
-
 import json
 import math
 

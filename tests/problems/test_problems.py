@@ -2,8 +2,6 @@
 and the spot checks themselves.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import math

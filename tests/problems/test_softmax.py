@@ -1,7 +1,5 @@
 """Multinomial logistic regression: against scikit-learn, exact arithmetic, and its own plain runs."""
 
-from __future__ import annotations
-
 import math
 
 import mpmath

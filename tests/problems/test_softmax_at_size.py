@@ -1,7 +1,5 @@
 """What softmax does on large dense data equals its plain way, and nobody waits for a minimiser without need."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

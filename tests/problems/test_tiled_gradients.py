@@ -1,7 +1,5 @@
 """Register tiles give the plain gradient at every shape, and runs take float32 only where it does no harm."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The held-out accuracy of a PyTorch model equals that of a plain loop on the same weights."""
 
-from __future__ import annotations
-
 import copy
 import math
 import re

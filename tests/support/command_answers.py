@@ -1,7 +1,5 @@
 """The answer of a command, for tests of several folders."""
 
-from __future__ import annotations
-
 
 def asked(*words):
     from click.testing import CliRunner

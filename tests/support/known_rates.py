@@ -1,7 +1,5 @@
 """The rows of the table of known rates, as questions for the worst case."""
 
-from __future__ import annotations
-
 import csv
 import json
 import math

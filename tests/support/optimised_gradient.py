@@ -1,7 +1,5 @@
 """The optimised gradient method, for the tests of potentials and of their certificates."""
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """One small problem of each family."""
 
-from __future__ import annotations
-
 from verify_rates.problems import problems
 
 

@@ -1,7 +1,5 @@
 """Random questions for the worst case, drawn by seed, and their values by another road."""
 
-from __future__ import annotations
-
 import random
 from fractions import Fraction
 from typing import NamedTuple

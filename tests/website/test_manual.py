@@ -1,7 +1,5 @@
 """The manual in docs/: its commands exist, its programs run, and it shows what the tool prints and computes."""
 
-from __future__ import annotations
-
 import json
 import re
 import runpy

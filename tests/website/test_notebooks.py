@@ -1,7 +1,5 @@
 """The notebooks run outside the checkout, find what their text says, and end in something to hand over."""
 
-from __future__ import annotations
-
 import html
 import re
 import runpy

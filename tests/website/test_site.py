@@ -1,7 +1,5 @@
 """The built site: links, anchors and pictures resolve, formulas are typeset, and nothing comes from the web."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Sweeps give known values, go on after a stop, and survive the death of a worker."""
 
-from __future__ import annotations
-
 import json
 import random
 import shlex

@@ -5,8 +5,6 @@ A ``Quotient`` is a quotient of polynomials with rational coefficients, in the f
 grow very long, so arithmetic counts its work, and raises ``OutOfTime`` inside a ``time_limit`` that is used up.
 """
 
-from __future__ import annotations
-
 import contextvars
 import math
 import numbers

@@ -1,7 +1,5 @@
 """Vectors and quadratic forms whose coefficients are rational functions."""
 
-from __future__ import annotations
-
 import enum
 from typing import NamedTuple
 

@@ -13,8 +13,6 @@ symbols (*letters*), and then learns more in three steps, until its budget of wo
 For gradient descent with a short step, the slowest mode has the curvature mu and the factor ``(1 - gamma mu)^2``.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 from collections.abc import Iterator, Sequence

@@ -8,8 +8,6 @@ linear relation that all states of a run satisfy, and an *atom* is the workers' 
 it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from functools import cached_property
 

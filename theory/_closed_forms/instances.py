@@ -10,8 +10,6 @@ modulus rho.  The compressor may also turn its input.  For a worst case, the ins
 solves a relation for some symbols (*letters*), so that a proof needs rational functions only.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence

@@ -6,8 +6,6 @@ for sqrt(1 - delta), s for the bound on the eigenvalues of gossip, and up to thr
 has the *box* of the letters' ranges, which is (0, 1) for all but gamma, and the *point* that was asked.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

@@ -11,8 +11,6 @@ gradients and values are divided by L.  ``all_facts`` returns the quantities tha
     W   s^2 ||v||^2 - ||W v||^2, for gossip on a deviation v
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction

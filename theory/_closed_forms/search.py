@@ -7,8 +7,6 @@ values from the remainder.  ``PointProgram.solve`` maximises its least eigenvalu
 unknowns, the *support*.  ``pruned`` shrinks a support while a proof remains.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 

@@ -6,8 +6,6 @@ after a multiplication by powers of 1 + x, so has the factor (Pólya).  ``follow
 that is linear in a letter moves an end of its interval.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 

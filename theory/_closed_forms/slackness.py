@@ -10,8 +10,6 @@ solution is left up to its scale.  Small numerical programs make sure that each 
 points.  Nothing here is trusted: ``Theorem.holds`` checks the result exactly.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from fractions import Fraction

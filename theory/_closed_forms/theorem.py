@@ -9,8 +9,6 @@ that attains the factor.  ``Theorem.holds`` multiplies the identity out, sees th
 of the region, and proves that no polynomial factor of a weight changes its sign there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 

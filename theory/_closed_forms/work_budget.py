@@ -4,8 +4,6 @@ Each piece of work counts the nanoseconds that it takes on a server of 2026.  Th
 cannot make a search depend on those before it.
 """
 
-from __future__ import annotations
-
 import threading
 import time
 import warnings

@@ -1,7 +1,5 @@
 """What all answers about rates share: a status, and a text whose first line is the answer."""
 
-from __future__ import annotations
-
 import enum
 import math
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """The linear rate of a method, with the Lyapunov function that proves it: :func:`contraction`."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Sequence

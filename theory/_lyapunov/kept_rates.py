@@ -4,8 +4,6 @@ The independent checker must accept each bound from the disk again.  What is kep
 rates.
 """
 
-from __future__ import annotations
-
 import base64
 import io
 import zlib

@@ -1,7 +1,5 @@
 """The linear rate to a neighbourhood of x*, for workers whose minimisers differ: :func:`neighbourhood`."""
 
-from __future__ import annotations
-
 import math
 import time
 from dataclasses import replace

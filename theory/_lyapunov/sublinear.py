@@ -1,7 +1,5 @@
 """A rate of order 1/N from one Lyapunov function, for every N: :func:`sublinear`."""
 
-from __future__ import annotations
-
 import time
 from dataclasses import replace
 from typing import Any

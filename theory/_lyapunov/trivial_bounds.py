@@ -10,8 +10,6 @@ noises that mostly have one small value and rarely a large opposite one (``_OnAL
 but its sign has not.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -4,8 +4,6 @@ Behind it, the workers' speeds are one time for all, or a list or tuple with a t
 text, which may name a distribution.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, ValuesView
 from numbers import Integral
 from typing import cast

@@ -1,7 +1,5 @@
 """The summary that DeepSpeed's ``comm.log_summary()`` prints: the times of a training run's collectives, by size."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """The output of iperf 2 and 3, as text or JSON."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,7 +1,5 @@
 """Places and the links between them, from a list of links, a matrix, or a SimGrid platform."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sequence

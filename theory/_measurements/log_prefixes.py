@@ -1,7 +1,5 @@
 """Logs in which a launcher has put a rank, a host or a time stamp before every line."""
 
-from __future__ import annotations
-
 import re
 
 from verify_rates._support.textfiles import Text

@@ -1,7 +1,5 @@
 """The output of measuring tools: ping, fping, osu_bw and mahimahi.  A reader returns None for another kind of file."""
 
-from __future__ import annotations
-
 import re
 import statistics
 from collections import Counter

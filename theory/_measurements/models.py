@@ -1,7 +1,5 @@
 """The tensors of a model, from a table or from printed names and shapes."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A link whose times bend against the bytes.  Its transfers are timed by the measured rows, not by the fitted line."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from verify_rates.theory._measurements.ring_links import MeasuredValue

@@ -1,7 +1,5 @@
 """The output of perftest, which measures InfiniBand and RoCE links: ib_write_bw, ib_write_lat and their siblings."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

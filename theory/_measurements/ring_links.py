@@ -1,7 +1,5 @@
 """A link that was computed from the times of a ring.  Only that collective gives the measured times back."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 RING = "ring"

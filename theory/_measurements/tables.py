@@ -3,8 +3,6 @@
 It finds the separator, the header, the units and the decimal mark.  If a file can be read in two ways, it says so.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Sequence

@@ -1,7 +1,5 @@
 """Files in Chrome's trace format, as profilers write them."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The time of a step from a table: a column of durations, or the clock of a training log."""
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """SymPy expressions in numbers of any precision, by a whitelist of functions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The functions that a formula may use; those without a closed form are sequences, evaluated to any precision."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import Any
 

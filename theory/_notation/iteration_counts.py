@@ -12,8 +12,6 @@ for the sum of the accuracies at which each term equals N/C:
 All this needs one unknown constant before the whole count; ``require_one_order`` refuses any other use of it.
 """
 
-from __future__ import annotations
-
 import ast
 from typing import NamedTuple
 

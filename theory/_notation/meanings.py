@@ -1,7 +1,5 @@
 """The standard letters, with their assumptions, meanings and units.  This file loads no SymPy."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -5,8 +5,6 @@ value.  ``holds`` decides a condition, and forgives rounding where it allows equ
 number that was typed, so 0.1 is 1/10.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Callable, Mapping

@@ -9,8 +9,6 @@ standard letter.
 The result keeps both versions.  ``point_in_our_letters`` translates parameter values, and ``renamings`` leads back.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Collection, Mapping

@@ -10,8 +10,6 @@ The bound, the definitions and the conditions are ordinary ones, and every count
 the claim's :class:`Quantifiers`.  They say which further runs must fail before the claim is refuted.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping
 from graphlib import CycleError, TopologicalSorter

@@ -1,7 +1,5 @@
 """The base of results that have a text, plain data, JSON and HTML."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Iterable, Iterator, Sequence

@@ -3,8 +3,6 @@
 Rational operations are exact, and the others use ball arithmetic.  Where a ball is too wide, :func:`number` decides.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 from collections.abc import Callable, Iterable, Mapping

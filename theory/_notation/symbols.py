@@ -4,8 +4,6 @@ Text goes through an ``ast`` whitelist: numbers, the letters of :data:`LETTERS`,
 functions of :data:`FUNCTIONS`.  Numbers come out of :func:`number` (a float) and :func:`exact` (a Fraction).
 """
 
-from __future__ import annotations
-
 import ast
 import math
 import warnings

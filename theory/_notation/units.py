@@ -4,8 +4,6 @@
 units.  Every value is read as a fraction and rounded once; with ``exact`` the fraction itself is the answer.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import unicodedata

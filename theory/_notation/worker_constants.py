@@ -9,8 +9,6 @@ constant is mostly a standard letter times a factor, such as L times its share o
 follow from the problem, and the search moves the standard letters as it always does.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """Gradient accumulation: B batches take B times as long as one, and divide the variance of the noise by B."""
 
-from __future__ import annotations
-
 from verify_rates.errors import UsageError, whole
 
 TRIED = tuple(2**k for k in range(11))

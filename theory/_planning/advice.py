@@ -7,8 +7,6 @@ The model then travels in fragments, one after the other, and each is late by on
 docs/reference/planner.md has the runs on which this rests.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """One choice of hyper-parameters, and its cost on a network."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial

@@ -15,8 +15,6 @@ pauses the updates, and each is applied once.  With a fixed choice, these are th
 ``dd_ef_sgd``.  The length of a message does not depend on its content, so a course needs no gradients.
 """
 
-from __future__ import annotations
-
 import math
 from array import array
 from collections import deque

@@ -1,7 +1,5 @@
 """The largest step size with a proved contraction, and the least one at which a quadratic diverges."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Write the times and the counts of a plan."""
 
-from __future__ import annotations
-
 from decimal import ROUND_HALF_EVEN
 from fractions import Fraction
 

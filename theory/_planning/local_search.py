@@ -5,8 +5,6 @@ moves the parameters and the proof together, to first order and within a box.  U
 the kinks at which two worst cases meet, and the best parameters mostly lie on such kinks.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The advice as code: the call that trains with it, and the race that holds it against other ways to train."""
 
-from __future__ import annotations
-
 import math
 import shlex
 from collections.abc import Iterator, Mapping, Sequence

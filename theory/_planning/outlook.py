@@ -1,7 +1,5 @@
 """What a whole training with the advice takes, beside DDP, and what a faster link would gain."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import cast

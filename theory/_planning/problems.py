@@ -1,7 +1,5 @@
 """What a problem must meet before a plan promises anything about it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import numpy as np

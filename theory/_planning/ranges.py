@@ -4,8 +4,6 @@ Each of them buys time only while the workers wait.  If a plain step lasts as lo
 steps hides its exchange, and so does a share of about 1/r for its bytes.  So the ranges grow with r.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 

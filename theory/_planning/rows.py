@@ -1,7 +1,5 @@
 """The exchanges that a plan times.  Each is a ``Row``: DiLoCo with its local steps, its delay and its messages."""
 
-from __future__ import annotations
-
 import enum
 import math
 from typing import NamedTuple

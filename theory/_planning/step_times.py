@@ -6,8 +6,6 @@ long as one step with H batches, so only rounds of one step are timed.
 ``torch_optimizer`` rounds a vector on one core while it travels, so a rounded average takes at least that time.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from functools import cached_property

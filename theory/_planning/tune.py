@@ -9,8 +9,6 @@ descent that follows the dual solution, or else by Nelder-Mead (``_simplexes``).
 its top is best, and solves once more at the result.  The search is local, so better parameters may exist.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping

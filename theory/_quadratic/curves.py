@@ -9,8 +9,6 @@ In floats, each map has a *twin* that differs by a rounding error, and a value c
 how far the models get from x*.  No verdict rests on these values.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

@@ -9,8 +9,6 @@ Both sums come from repeated squaring.  By Cauchy-Schwarz, every value of that b
 where u and z are the block's first.  The block with the lowest such bound is halved until that bound is near a value.
 """
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import math

@@ -10,8 +10,6 @@ meaning.  In ``QuadraticWorld`` they act on forms, so one call of the step yield
 energy.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any
 

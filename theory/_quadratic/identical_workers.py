@@ -9,8 +9,6 @@ until the result is narrow.  With noise it gives only a lower bound for the best
 variance.  V0 is the value of the run's initial measure at the start.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Iterator

@@ -13,8 +13,6 @@ A *slot* is one vector of length d: a shared field has one, and a per-worker fie
 and each compressed message gets further slots.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

@@ -10,8 +10,6 @@ the mixing matrix but the constant one.  ``_Setup`` checks the input, ``_chosen`
 ``_Moments`` takes the steps or finds their limit, and ``Moments`` is the answer.
 """
 
-from __future__ import annotations
-
 import copy
 import html
 import math

@@ -10,8 +10,6 @@ at the best one, in the mean, at the average iterate, or from all states.  A ste
 trials with all n workers.  ``scout`` is a cheap estimate, in which a fixed number of rows stands for the workers.
 """
 
-from __future__ import annotations
-
 import copy
 import math
 import random

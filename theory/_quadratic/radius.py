@@ -4,8 +4,6 @@ The step runs on affine forms in unknowns between -1 and 1.  A gradient is its l
 worker, which covers the noise and the kink.  A half's mean of such unknowns is one more unknown.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

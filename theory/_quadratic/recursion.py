@@ -9,8 +9,6 @@ by ``share``, and gossip multiplies the deviations by an eigenvalue of the mixin
 ``round_of_means`` composes the steps of a round, and takes equal steps by repeated squaring.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable

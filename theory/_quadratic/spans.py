@@ -4,8 +4,6 @@ The step function gets a whole set of times as its ``t``.  If it gets through, i
 asks a question that has two answers in the set, the set is cut there.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 from collections.abc import Callable

@@ -8,8 +8,6 @@ leaves the circle at 1, at -1, or in a pair with the product 1.  So the candidat
 one of Jury's determinants, and those of the leading coefficient.  For gradient descent, ``p = z - 1 + g`` gives g = 2.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from fractions import Fraction

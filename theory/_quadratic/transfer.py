@@ -6,8 +6,6 @@ Running the step function on linear forms gives both transfer matrices.  They gi
 largest stable step (Jury), and exact second moments under additive noise.
 """
 
-from __future__ import annotations
-
 import html
 import math
 from collections.abc import Callable, Mapping, Sequence

@@ -13,8 +13,6 @@ steps are a power of that map.  The outcomes of coins that all workers share are
 expected measure in floats, and ``enclose`` in *balls*, which are numbers with a rigorous bound on their rounding error.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass

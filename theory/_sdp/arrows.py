@@ -6,8 +6,6 @@ affine in j, the two ends of the run, each counted m/2 times, take at least as m
 semidefinite only if the long one is.  Nothing here is trusted; the check in fractions takes the long one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -11,8 +11,6 @@ rounding.  They also lie strictly inside the cones.
 Nothing here is trusted: ``verified_bounds.py`` verifies the points.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A program in the standard form of conic solvers, for Clarabel itself or for any solver through cvxpy."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A product of cones, nonnegative numbers and semidefinite matrices, with its points as flat vectors."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import cache
 from itertools import pairwise

@@ -8,8 +8,6 @@ compressor and of the start.  ``smat(P z)``, whose order is ``mixed``, holds the
 those of gossip and of linear maps.  The arrays are normalised: the measure itself is ``offset + unit * c'z``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import cache, cached_property

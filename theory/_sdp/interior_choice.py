@@ -6,8 +6,6 @@ equations in fractions first, and fixes at 0 the multipliers that cannot be posi
 unknowns strictly inside the cones, and the others follow exactly.  An exact check then needs no repair.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from fractions import Fraction

@@ -5,8 +5,6 @@ steps remove the violations of the inequalities.  The result is verified like an
 The search is local, so a smaller rank may exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

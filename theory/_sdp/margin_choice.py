@@ -4,8 +4,6 @@ A solver in doubles leaves a residual.  Where that, or the margin's price, is to
 the coordinates of the last point: small eigenvalues are magnified, and so the margin shrinks where it is expensive.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

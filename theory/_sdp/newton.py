@@ -7,8 +7,6 @@ K.  It factors ``I + K'K`` or ``I + K K'``, whichever is smaller.  Very long (*h
 that sum, so a QR factorisation adds them afterwards.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from scipy.linalg import blas, lapack
 

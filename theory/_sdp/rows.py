@@ -1,7 +1,5 @@
 """What an inequality of a program says.  Solvers read the kind of a row; its text is for people and stored files."""
 
-from __future__ import annotations
-
 import enum
 
 

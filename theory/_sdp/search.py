@@ -13,8 +13,6 @@ is semidefinite on the Gram matrices and 0 on the function values.  This shows t
 ``moving`` let parameters, such as step sizes, move to first order.  Nothing here is trusted: callers verify a choice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NamedTuple

@@ -12,8 +12,6 @@ is still negative, ``blended`` mixes in multipliers that have more room.
 Both checks are made in doubles, with the allowances for rounding that are named below.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -6,8 +6,6 @@ inequalities is optimal for all of them.
 Nothing here is trusted: the ends are verified on the whole program.
 """
 
-from __future__ import annotations
-
 import dataclasses
 
 import numpy as np

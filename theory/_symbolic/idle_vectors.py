@@ -5,8 +5,6 @@ then has solutions of every size, and a solver loses time and digits.  We find a
 one basis vector for each.
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 from functools import cache
 from typing import NamedTuple

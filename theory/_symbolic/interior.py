@@ -9,8 +9,6 @@ is a record of conditions that such runs satisfy.  Otherwise a solver finds the 
 z.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

@@ -4,8 +4,6 @@ A step may ask for a normal vector only to say that a point lies in the set.  If
 of the set, the program has no interior, and the solvers fail.  Since 0 is always a normal vector, no run is lost.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Measures of a whole run that are the mean of a measure after each step.  A rate can bound those for every N."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from verify_rates.solvers.measures import function_gap

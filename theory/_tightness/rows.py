@@ -1,7 +1,5 @@
 """The rows of the table of theorems. All numbers come from the claims; a row only adds plain words."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 GAP, DISTANCE, GRADIENT = "gap", "distance", "gradient"

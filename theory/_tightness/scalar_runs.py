@@ -3,8 +3,6 @@
 Fractions stay exact, so a reader can check a counterexample by hand.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any

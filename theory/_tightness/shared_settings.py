@@ -1,7 +1,5 @@
 """Settings, problems and measures that several theorems use."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any
 

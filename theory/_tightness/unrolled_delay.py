@@ -3,8 +3,6 @@
 It takes the same steps as ``dd_ef_sgd``. But a Lyapunov function of this state may use the gradients at three models.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from verify_rates.solvers.method import Method

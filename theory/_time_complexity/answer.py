@@ -8,8 +8,6 @@ three costs: T_comp for a gradient, T_lat for latency, and T_bw for sending.
 by their cost, and ``rule`` gives settings that reach the order.  ``best`` searches the settings at given constants.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace

@@ -7,8 +7,6 @@ message keeps.  It tries powers of two, and then twice a finer grid around the b
 these grids.  The "mildest" setting has the least H or tau, or the largest delta.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from functools import lru_cache

@@ -6,8 +6,6 @@ changes to the symbols ("letters") of a law, as in ``N = H k`` and ``kappa = L/m
 setting adds its own, such as ``sigma2 = 0``.  A claim that gives no such bound is refused with the reason.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

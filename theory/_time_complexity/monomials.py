@@ -4,8 +4,6 @@ In logarithms such conditions are linear.  So a linear program decides whether s
 of Fourier and Motzkin removes a letter that may be chosen.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterable, Sequence

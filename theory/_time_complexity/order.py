@@ -9,8 +9,6 @@ needs ``k >= 1/progress``, up to a logarithm.
 For example, ``F0/(gamma k) <= eps``, ``gamma L <= 1`` and ``k T_comp <= t`` leave ``t >= L F0 T_comp/eps``.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass

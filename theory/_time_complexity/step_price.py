@@ -6,8 +6,6 @@ on arrays.  Small values that it does not cover, and methods that have no such r
 ``Network.sending`` turns the share that a message keeps into a compressor.
 """
 
-from __future__ import annotations
-
 import copy
 import inspect
 import math

@@ -1,7 +1,5 @@
 """The longest step size that a claim's conditions allow."""
 
-from __future__ import annotations
-
 import sympy as sp
 
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol

@@ -4,8 +4,6 @@ That is the form in which a bound is turned into seconds.  ``law_of_theorem`` ta
 theorem.  The ranges of its parameters, and the constants that it fixes, become conditions of the law.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import sympy as sp

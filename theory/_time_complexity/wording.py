@@ -7,8 +7,6 @@ heterogeneity, both relative to eps.  Further sentences say from where on a cost
 step lasts about as long as its computation.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

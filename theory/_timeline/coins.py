@@ -10,8 +10,6 @@ step.
 states, ``expected_time`` simulates instead.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Callable, Iterator, Sequence

@@ -5,8 +5,6 @@ one task in one simulated round.  ``walk_on_cycle`` matches events with tasks, a
 round for as long as each event starts exactly when the one before it allows.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The delays of a time line, in steps."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterable
 

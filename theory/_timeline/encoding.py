@@ -1,7 +1,5 @@
 """The time of compressing: a whole vector at once, or a gradient bucket by bucket, as in MergeComp."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 from typing import NamedTuple

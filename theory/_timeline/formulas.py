@@ -8,8 +8,6 @@ is a maximum of linear forms, such as ``max(T_comp, T_tx, (T_comp + T_tx + lat)/
 forms, until no new one appears.  With many, it lists all cycles.  ``expression`` and ``text`` write the result.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Sequence
 from fractions import Fraction

@@ -3,8 +3,6 @@
 A network serves all methods of a race, so a price takes them.  A question that names them for one method is refused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from verify_rates.errors import Unsupported, UsageError

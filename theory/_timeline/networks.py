@@ -6,8 +6,6 @@ is ready and its processor or link (its "stream") is free.  A transfer ends when
 ``seconds_along`` gives the seconds alone, for long runs from any start.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, NamedTuple

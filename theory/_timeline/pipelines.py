@@ -1,7 +1,5 @@
 """Pipeline parallelism: the time of one training step under the schedules GPipe and 1F1B."""
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Callable
 from dataclasses import dataclass, field

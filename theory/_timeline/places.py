@@ -1,7 +1,5 @@
 """Put workers at the places of a table of links.  ``plan``, ``guarantee`` and ``compare`` all read a table so."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from verify_rates.errors import UsageError

@@ -4,8 +4,6 @@ The total time is a maximum of sums of times, so it is convex in them.
 By Jensen's inequality, varying times are slower on average.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace

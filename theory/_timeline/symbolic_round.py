@@ -9,8 +9,6 @@ tokens in the letters, and a round lasts as long as the largest of them.
 decide whether the step keeps to its pattern.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

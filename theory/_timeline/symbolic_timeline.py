@@ -6,8 +6,6 @@ other in cycles, and the round lasts as long as the largest ratio of a cycle's s
 (``_largest``).  For local SGD, ``H*T_comp + T_tx + lat`` remains: H gradients, one transfer and its latency.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterator, Mapping, Sequence

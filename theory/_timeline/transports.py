@@ -11,8 +11,6 @@ all_reduce of torch.distributed.  These go round a ring, and every hop first wai
 segment waits while another is sent, and r counts the turns of such pairs.  No number here is fitted to a measurement.
 """
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 from typing import NamedTuple

@@ -5,8 +5,6 @@ before it have other costs, it looks for the hyper-parameter that moves this tim
 steps, so ``seconds_by_step`` and ``messages_by_step`` simulate them one by one.
 """
 
-from __future__ import annotations
-
 import copy
 import math
 from collections import deque

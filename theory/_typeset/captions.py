@@ -1,7 +1,5 @@
 """Captions: prose with the field's symbols, which reads as plain text and is also written as LaTeX."""
 
-from __future__ import annotations
-
 import re
 import unicodedata
 from collections.abc import Collection, Iterable

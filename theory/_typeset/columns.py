@@ -1,7 +1,5 @@
 """Break the formulas of a page again, for a column of a two-column paper.  Only spaces and line breaks change."""
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Iterable, Iterator

@@ -4,8 +4,6 @@ A formula is passed on only if it is well formed and has nothing but known symbo
 and no label can run a command.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection
 

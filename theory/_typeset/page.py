@@ -9,8 +9,6 @@ A proof has a Lyapunov function V, and one of two forms.  ``Descent`` holds its 
 constants are formulas in LaTeX, so that a numerical bound and a theorem for all parameters fill the same page.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Long names are broken into lines.  Columns that do not fit side by side go on in a further block below.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import re

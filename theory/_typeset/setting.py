@@ -6,8 +6,6 @@ quantities in LaTeX, such as the distance after t steps.  ``rule_latex`` writes 
 function.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Sums of weighted terms, broken into rows that fit a page."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Sequence

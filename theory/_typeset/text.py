@@ -1,7 +1,5 @@
 """Paragraphs, lists and displays, written as LaTeX for a paper and as Markdown for a notebook."""
 
-from __future__ import annotations
-
 import os
 import unicodedata
 from collections.abc import Callable, Iterable, Sequence

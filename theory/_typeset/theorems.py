@@ -1,7 +1,5 @@
 """The theorem of each kind of answer.  Upper ends are rounded up, and lower ends down."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from decimal import ROUND_FLOOR

@@ -9,8 +9,6 @@ these allow more than the question does.
 bound.  ``_without_value`` words the message where the worst case is infinite, no instance exists, or the solver failed.
 """
 
-from __future__ import annotations
-
 import math
 
 from verify_rates.solvers._sums import unused_terms

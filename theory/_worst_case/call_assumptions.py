@@ -3,8 +3,6 @@
 A program keeps one subgradient for each point, and a point with a normal vector lies in its set.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from verify_rates.solvers._step_inspection import every_word

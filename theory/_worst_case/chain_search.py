@@ -10,8 +10,6 @@ gives the units of the next solve (``_in_units_of``).  It stops when two verifie
 solve in 192 bits may decide.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from typing import NamedTuple

@@ -10,8 +10,6 @@ conditions on the Gram matrices and values z, and the gain and both potentials a
 ``chain_search.py`` finds the weights, and ``Chain.lyapunov`` turns them into a function of the state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

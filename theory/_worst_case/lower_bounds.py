@@ -6,8 +6,6 @@ It fixes the moves of line searches at those of the relaxed solution, or a mixin
 It may also take two workers for any number, or let inf f be the mean of the workers' own infima.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from dataclasses import replace

@@ -7,8 +7,6 @@ size of an instance, to see whether the value grows with it, two more rows say s
 rows again from the exact fractions, for the solver in 512 bits.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

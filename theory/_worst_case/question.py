@@ -8,8 +8,6 @@ starts with ``initial <= initial_value``.  ``take`` says which states are measur
 depend on the *words* of the step, which are the operations that it calls, such as ``grad`` or ``chance``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from inspect import signature

@@ -9,8 +9,6 @@ lowers the upper end by the inequalities between two runs that are independent f
 instance whose draws pick one of very many *corners* of a simplex.  If there is no instance yet, it tries quadratics.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Iterable, Iterator

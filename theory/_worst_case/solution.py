@@ -11,8 +11,6 @@ The *width* is the relative distance of the ends that is enough.  A program's *w
 Workers *drift* if their functions differ without a stated limit, and this difference moves a point or enters a message.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from functools import cache, partial

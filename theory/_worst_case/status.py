@@ -1,7 +1,5 @@
 """What became of a worst case.  Each member equals its text, which results and stored files hold."""
 
-from __future__ import annotations
-
 import enum
 
 

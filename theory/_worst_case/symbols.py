@@ -10,8 +10,6 @@ may run more than once: a first run shows the units and whether x* is needed, an
 again with ``mean_square``, where every inner product stands for its expectation.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Iterator

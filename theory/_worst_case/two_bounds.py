@@ -9,8 +9,6 @@ multiples of these.  If the second increase of the value is over twice the first
 infinite.
 """
 
-from __future__ import annotations
-
 import contextlib
 import math
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 The checks cover the two factors of a weight matrix, their synchronisation, the rank cut and the traffic.
 """
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Sequence
 from fractions import Fraction

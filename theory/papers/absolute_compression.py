@@ -2,8 +2,6 @@
 In our notation Delta^2 is Delta2.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from dataclasses import dataclass

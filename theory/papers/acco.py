@@ -2,8 +2,6 @@
 the statements are our own, for Opt = SGD with equal halves.
 """
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 from typing import Any

@@ -5,8 +5,6 @@ The checks cover the fixed point, the energy of trees and rings, and the budget 
 The step function has two numbers of steps.  The checks allow any, and run the loop in fractions.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from dataclasses import replace

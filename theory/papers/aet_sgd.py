@@ -5,8 +5,6 @@ The checks cover the number of rounds, the messages, and the time of a round und
 They play the events of nodes that wait for one another in each round.
 """
 
-from __future__ import annotations
-
 import math
 import random
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Exact diffusion without a proximal term, from memory."""
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.shared_settings import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source

@@ -1,7 +1,5 @@
 """CO2 (arXiv 2401.16265).  The paper's G is n, its tau is H, its T counts rounds; tau is the staleness, one round."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import Any
 

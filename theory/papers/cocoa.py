@@ -6,8 +6,6 @@ Every machine has its own columns, and all share ``v = A a``.  The theorems also
 so the checks work on these columns.  As in the paper, f is (1/tau)-smooth.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

@@ -2,8 +2,6 @@
 We write gamma for a, eta for c and c for xi.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import warnings

@@ -1,7 +1,5 @@
 """EF-BV for compressors with bias sqrt(1-delta) and no variance. The paper's r and r_av are a and b here."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.words import gap, grad, sqnorm

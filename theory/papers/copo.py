@@ -1,7 +1,5 @@
 """COPO (arXiv 2502.02580): clustering of anisotropic mixtures; nothing in it is about distributed training."""
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 

@@ -1,7 +1,5 @@
 """DeCo-SGD (arXiv 2507.17346).  In our notation: a is bw, b is lat, theta is x."""
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 

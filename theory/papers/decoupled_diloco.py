@@ -6,8 +6,6 @@ The checks cover the merge rules, the fragments, the syncer with quorum and grac
 The arrival times decide who takes part in an average.  So the checks simulate the syncer event by event.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Sequence

@@ -7,8 +7,6 @@ One stream runs the computations in order, and the other runs the gathers in ord
 A gather waits for the computation that was issued before it.  A computation waits for the gathers of its parameters.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from fractions import Fraction

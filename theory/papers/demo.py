@@ -2,8 +2,6 @@
 the chunk has s*s coefficients in two dimensions, s in one.
 """
 
-from __future__ import annotations
-
 import bisect
 from fractions import Fraction
 

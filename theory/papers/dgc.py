@@ -2,8 +2,6 @@
 T is N, N is n.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import replace
 from fractions import Fraction

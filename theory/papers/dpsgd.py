@@ -4,8 +4,6 @@ We reconstruct DPSGD as an asynchronous master with Hogwild workers.
 They have no common step, so this file simulates them, with one thread each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, NamedTuple
 

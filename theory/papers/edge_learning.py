@@ -6,8 +6,6 @@ Clients share a band for one upload round.  The split of the band is flexible or
 Client k is ready at ``a_k`` and has ``q_k`` to send (bits over spectral efficiency); the band is ``B``.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 from fractions import Fraction

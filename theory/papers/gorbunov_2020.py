@@ -3,8 +3,6 @@
 Every worker's function is strongly convex here. The paper asks that of their mean only.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import distance

@@ -1,7 +1,5 @@
 """MARINA, from memory. One step is checked exactly, in expectation. The theorem is the sum over all steps."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import grad_norm

@@ -5,8 +5,6 @@ The checks cover the released tree all-reduce with put-back: its cost, and the g
 They play it message by message, in whole numbers.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from fractions import Fraction

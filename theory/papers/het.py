@@ -6,8 +6,6 @@ the bytes and the convergence.
 Workers may read and write in any order, so we search all states of small instances.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import sys

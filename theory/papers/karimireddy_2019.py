@@ -2,8 +2,6 @@
 In the convex theorem L bounds the exact subgradients.
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import Any
 

@@ -3,8 +3,6 @@
 The paper prints its theorems without constants. The claims are the sums of its Lemmas 15 and 19 over R rounds.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import distance, round_grad_norm

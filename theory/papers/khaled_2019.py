@@ -1,7 +1,5 @@
 """Local gradient descent on heterogeneous data (arXiv 1909.04715)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, distance, function_gap

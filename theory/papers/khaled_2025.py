@@ -7,8 +7,6 @@ Our version of Theorem 2 is false for beta near 1. The momentum needs about 1/(1
 bound has no term for this time. That says nothing about the bound that the paper prints.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.words import gap

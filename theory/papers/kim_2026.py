@@ -1,7 +1,5 @@
 """Lemniscate acceleration (arXiv 2608.07407).  The paper's Omega_N is ``1/rho_lemniscate(N, N)``."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.theory.claims import Claim, Paper, Setting, product

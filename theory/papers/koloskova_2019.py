@@ -3,8 +3,6 @@ We have not read the paper. The submission of CHOCO-SGD quotes its step with q^2
 The first step fails, and the second one holds. Which one the paper prints is open.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates._support.lazy_imports import later

@@ -2,8 +2,6 @@
 Its T + 1 is N.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Sequence

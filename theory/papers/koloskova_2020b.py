@@ -1,7 +1,5 @@
 """The one-step lemma behind the rates of local and decentralised SGD. It is checked exactly, with noise."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, distance, function_gap

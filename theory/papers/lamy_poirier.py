@@ -10,8 +10,6 @@ Layered accumulation runs a layer on all micro-batches before the next layer.
 The standard order takes every micro-batch through all layers of a device.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from fractions import Fraction

@@ -4,8 +4,6 @@ The paper measures heterogeneity by Gamma = f* - mean_i f_i*. Smoothness gives z
 The claims have 3*zeta2_star in the place of 6*L*Gamma, so they imply the printed bounds.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, distance

@@ -6,8 +6,6 @@ The theorem has two more terms, for K sampled workers; the second claim has them
 The paper draws with replacement, and that claim without, which is the same for K = 1.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import grad_norm

@@ -3,8 +3,6 @@
 Theorem 1 has a second nonnegative term on its left side. The claim leaves it out.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from verify_rates.theory._tightness.shared_settings import NOISY_NONCONVEX, WAVES, around

@@ -3,8 +3,6 @@
 Each worker has its own number of steps.  The step functions allow two speeds, so the checks use a plain loop.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

@@ -2,8 +2,6 @@
 The paper's p is n, its tau is H, its batch B is in sigma2.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from fractions import Fraction

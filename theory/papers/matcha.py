@@ -1,7 +1,5 @@
 """MATCHA (arXiv 1905.09435); the paper's m is n, its eta gamma, its K is N; the budget CB is share."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Mapping, Sequence

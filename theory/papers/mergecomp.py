@@ -7,8 +7,6 @@ A link sends the groups in order.
 A group of x bytes costs ``encode(x)`` and ``transfer(x)`` seconds.  Either cost may include decoding.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Callable, Iterator, Sequence

@@ -2,8 +2,6 @@
 p_x, p_1, beta_1, omega_1 are p, q, beta, alpha, and u, theta, a
 those of a second momentum; b is beta_omega, s is psi_full."""
 
-from __future__ import annotations
-
 import itertools
 from fractions import Fraction
 from typing import Any

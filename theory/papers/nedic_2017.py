@@ -1,7 +1,5 @@
 """DIGing on one fixed symmetric network. The paper also allows networks that change. Its J is a here."""
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.shared_settings import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source

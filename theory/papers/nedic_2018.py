@@ -1,7 +1,5 @@
 """The distributed subgradient method. L bounds the subgradients, and the average is over N = T + 1 iterates."""
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.shared_settings import around
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source

@@ -4,8 +4,6 @@ its N is n, c is compression, A() the time of an addition.
 The paper's simulator has a backward pass, a fusion buffer and a ring all-reduce.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """OLDSGD (arXiv 2601.01493).  The paper's tau is H, its alpha is gamma; rho is lam^2; T_tx is the paper's T_m."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fractions import Fraction
 from typing import Any

@@ -1,7 +1,5 @@
 """FedSplit with exact proximal steps."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.words import grad, optimum, spread, sqnorm

@@ -7,8 +7,6 @@ A curve of a GPU is the list of seconds of one micro-step with 1, 2, ... samples
 Its length is the largest micro-batch that fits.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from fractions import Fraction

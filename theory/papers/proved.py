@@ -2,8 +2,6 @@
 docs/reference/lean.md lists them.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import distance, function_gap

@@ -5,8 +5,6 @@ With b = gamma*L and u = max(|1-gamma*mu|, |1-b|), the paper bounds three norms 
 Its spectral radius is 1 at c = 1.
 """
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.shared_settings import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source

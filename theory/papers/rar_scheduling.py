@@ -7,8 +7,6 @@ Servers hold GPUs, numbered server by server.  A job asks for G GPUs at once and
 F iterations are done.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

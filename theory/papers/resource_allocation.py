@@ -8,8 +8,6 @@ The agent form is also the method ``resource_agent``.  The link form quantises o
 A step function cannot express that, so this file simulates it.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Iterable

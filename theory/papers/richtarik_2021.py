@@ -1,7 +1,5 @@
 """EF21 (arXiv 2106.05203).  All workers have the same L here, so that the paper's L and L tilde are equal."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.words import gap, grad, sqnorm

@@ -2,8 +2,6 @@
 In our notation eta is gamma, Delta is F0, P is H.
 """
 
-from __future__ import annotations
-
 import itertools
 from fractions import Fraction
 from typing import Any

@@ -1,7 +1,5 @@
 """SalientGrads (arXiv 2304.07488); the statements are our own.  s is the sparsity."""
 
-from __future__ import annotations
-
 import itertools
 from fractions import Fraction
 from typing import Any

@@ -4,8 +4,6 @@ The checks cover the rates, energies and times of an FDMA uplink with local comp
 Water-filling minimises the latency.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple, cast

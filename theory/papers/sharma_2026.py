@@ -1,7 +1,5 @@
 """Outer Nesterov steps on random quadratics. We wrote the matrix M from the update as others quote it."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import Any
 

@@ -2,8 +2,6 @@
 s = sqrt(rho) bounds the mixing matrix.
 """
 
-from __future__ import annotations
-
 import cmath
 import math
 from typing import Any

@@ -1,7 +1,5 @@
 """EXTRA with the second matrix (I+W)/2. lam is a lower bound on its eigenvalues and the non-zero ones of (I-W)/2."""
 
-from __future__ import annotations
-
 import itertools
 from typing import Any
 

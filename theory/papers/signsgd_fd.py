@@ -2,8 +2,6 @@
 In our notation delta is gamma, M is n, Delta is F0, r is p, ||L||_1 is a.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import Counter

@@ -2,8 +2,6 @@
 docs/findings/outer.md has the whole map of outer settings.
 """
 
-from __future__ import annotations
-
 from verify_rates._support.lazy_imports import later
 from verify_rates.theory.claims import Claim, Paper, Setting, claim, product
 from verify_rates.theory.protocols.evidence import Found

@@ -3,8 +3,6 @@
 The sources have one function f.  Here f is the average of any number of workers' functions, each of the class.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

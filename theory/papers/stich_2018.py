@@ -3,8 +3,6 @@ Our copy has a >= (c+1)/delta + q/(q+1) and may have lost a fraction bar. The cl
 The paper bounds E||g||^2 by G2. That implies sigma2 <= G2, so this condition leaves out no case.
 """
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.shared_settings import WEIGHTS, around, weighted_gap
 from verify_rates.theory.claims import Claim, Paper, Setting
 from verify_rates.theory.sources import Reading, Source

@@ -1,7 +1,5 @@
 """Local SGD on identical data. u is the sum of the weights (a+t)^2."""
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.shared_settings import NOISY, WEIGHTS, around, weighted_gap
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source

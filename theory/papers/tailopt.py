@@ -2,8 +2,6 @@
 a is the moment, u the threshold, and q = (E||g||^a)^(1/a).
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from typing import Any

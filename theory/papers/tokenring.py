@@ -6,8 +6,6 @@ Each of N ranks holds the queries, keys and values of n tokens.  A number has 2 
 Queries travel one way around the ring.  Partial outputs go straight back to their owner in the other direction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from fractions import Fraction
 from typing import Any, NamedTuple

@@ -4,8 +4,6 @@ The checks compare the iteration times of top-k and dense all-reduce.
 We write bw for beta, lat for alpha, T_comp for T_fb and T_select for T_sel.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from fractions import Fraction

@@ -2,8 +2,6 @@
 zeta2_sup bounds their mean, which is the same for n = 2.
 """
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.means import mean_gap_after_steps
 from verify_rates.theory._tightness.shared_settings import NOISY, around
 from verify_rates.theory.claims import Claim, Paper

@@ -2,8 +2,6 @@
 which is at least the paper's minimum.
 """
 
-from __future__ import annotations
-
 from verify_rates.solvers.measures import round_grad_norm
 from verify_rates.theory._tightness.shared_settings import NOISY_NONCONVEX, WAVES, around
 from verify_rates.theory.claims import Claim, Paper

@@ -1,7 +1,5 @@
 """Local SGD on non-convex functions with bounded gradients, from memory."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from verify_rates.solvers.measures import consensus_error, function_gap, grad_norm

@@ -1,7 +1,5 @@
 """Local SGD with local momentum.  We recall the theorem only roughly, so the powers of 1 - beta are uncertain."""
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.shared_settings import NOISY_NONCONVEX, WAVES, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source

@@ -5,8 +5,6 @@ The claim takes that bound as given. Lemma 1 bounds every worker's squared dista
 So the claim is sharper, and its ratio is not the looseness of the paper.
 """
 
-from __future__ import annotations
-
 from verify_rates.theory._tightness.shared_settings import NETWORK, around
 from verify_rates.theory.claims import Claim, Paper
 from verify_rates.theory.sources import Reading, Source

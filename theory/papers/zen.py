@@ -7,8 +7,6 @@ A value is one word, or two with its index (the released COO).
 A link carries ``b`` words per second.  Times leave out latency unless they mention it.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """0/1 Adam (arXiv 2202.06009).  In our notation beta1 is beta, beta2 is theta, the paper's kappa is k."""
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 from typing import Any

@@ -1,7 +1,5 @@
 """Simulate ring all-reduce jobs that share a cluster, slot by slot."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ Worker i has ``f_i(x) = ||x - c_i||^2/2`` and exact gradients, so the minimiser 
 Such a run shows what a bound cannot remove.  It contradicts no theorem whose assumptions exclude the instance.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from types import ModuleType
 

@@ -4,8 +4,6 @@ It is applied to ``streaming_diloco`` with SGD inside.  Its constants come from 
 doubles.  The independent checker sees neither the proof nor the constants.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple

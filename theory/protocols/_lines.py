@@ -1,7 +1,5 @@
 """Tools to compare printed formulas with the time line of a step function."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from fractions import Fraction

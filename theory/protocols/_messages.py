@@ -7,8 +7,6 @@ A rank may send one message and receive another at the same time.  All times are
 Symbols also work if the ranks are alike.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """Claims that state a rate at given numbers, for nonconvex functions with L = 1 and sigma2 = 1."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

@@ -4,8 +4,6 @@ Every run of the method, or of the variant that its paper's page names, is a run
 the argument.  The steps serve proofs only, so they are not in the catalogue.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from verify_rates.solvers._operators.builtin_operators import robust_mean

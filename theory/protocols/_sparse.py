@@ -2,8 +2,6 @@
 A support is the set of a worker's non-zeros.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 

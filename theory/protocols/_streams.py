@@ -2,8 +2,6 @@
 They work exactly with Fractions and with SymPy symbols.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """What the checks of papers return, and the traced runs that they share."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass

@@ -5,8 +5,6 @@ all errors of a rounded elimination is taken from its diagonal.  That shows [[2,
 [[1, 1], [1, 1]], which is left to the exact elimination.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 A text such as "gamma/(mu*n)" is parsed, and never run as code.  Its names stand for fractions or functions.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from fractions import Fraction

@@ -18,8 +18,6 @@ rows (``_arranged``), multiplies and expands (``_coefficients``), changes the ba
 ``polynomials.py`` (``_has_semidefinite_coefficients``).  If it fails, the matrix may still be semidefinite.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

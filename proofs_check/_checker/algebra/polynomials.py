@@ -5,8 +5,6 @@ On 0 <= v <= 1, each v^k (1 - v)^(n - k) is at least 0.  So is a polynomial with
 such as  1 - v + v^2 = (1 - v)^2 + v (1 - v) + v^2.  A higher n shows more.  The same holds for semidefinite matrices.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

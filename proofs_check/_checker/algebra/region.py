@@ -25,8 +25,6 @@ reached by "smaller v w" and "smaller w v".  And gamma <= p^2/mu allows "from li
 writes the parameters as functions on the box of one piece.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from collections.abc import Sequence

@@ -8,8 +8,6 @@ For example, take 0 < u <= 1.  Then ``1/u`` is allowed and ``1/(1 - u)`` is not.
 coefficient of it is negative in Bernstein's basis u^2, u (1 - u), (1 - u)^2.  ``u > 1/2`` is refused.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

@@ -5,8 +5,6 @@ is twice unknown 1, plus the deviation of unknown 3.  Means and deviations are o
 The coefficients are fractions, or functions that compute like them.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from fractions import Fraction

@@ -12,8 +12,6 @@ be true for the fact to hold, and :func:`admitted` refuses a row of multipliers 
 It also records which clauses were used, so that the sentence can leave out a bound that no condition needed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from fractions import Fraction
 from types import MappingProxyType

@@ -15,8 +15,6 @@ W does not depend on the draws of its round.  So it maps the part of a vector th
 of the result.  These parts form a *block*, and each condition holds in every single block b.
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import cast
 

@@ -15,8 +15,6 @@ Their constants enter the bound as multiples of 1, or of
 the dimension d in a theorem for every d.  The code says that they are *charged* to the *letter* "1" or "d".
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 from verify_rates.proofs_check._checker.algebra.vectors import OWN, Number, added

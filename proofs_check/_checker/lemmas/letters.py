@@ -9,8 +9,6 @@ exponents m_k.  It is then tested, for every gamma, that  large >= 0  and
     small^p <= large^p prod_k (gamma^power_k/formula_k)^m_k.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from fractions import Fraction

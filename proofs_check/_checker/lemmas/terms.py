@@ -17,8 +17,6 @@ workers and over the local steps.
 All terms but products are never negative.  ``is_at_least_zero`` compares term by term, and uses no inequality.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple

@@ -16,8 +16,6 @@ The theorem is about the certificate's method, with limits on the step size and 
 may restate the method with other parameters, such as a letter where the first theorem has a number.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import cast
 

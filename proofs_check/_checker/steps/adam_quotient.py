@@ -49,8 +49,6 @@ A place starts at 0, so those of the clock and of the reserve hold ``1 - k`` and
 (``_quotient``), the next a, z, momenta and clock (``_check_next_state``), and the reserve (``_check_reserve``).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from fractions import Fraction

@@ -6,8 +6,6 @@ workers' even if no variance is stated, since ``script_interpreter.py`` treats i
 Once a proof is accepted, :func:`needed_by_proof` leaves out the bounds on gradients that none of its conditions used.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple, cast
 

@@ -22,8 +22,6 @@ A quotient may have four more numbers, which say what it stands for.
 ``adam_quotient.py`` derives the first two from these.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from collections.abc import Callable, Iterator, Sequence

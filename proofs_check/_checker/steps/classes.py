@@ -4,8 +4,6 @@ A class is known by inequalities between two points, with dx = x_i - x_j and dg 
 operator has  -<dg, dx> + |dg|^2/L <= 0.  These also say whether a point has one gradient, and one proximal point.
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 from verify_rates.proofs_check.checker import CURVATURES, LINEAR, NO_MU, OF_MINIMISER, RELATIONS, Number, _need

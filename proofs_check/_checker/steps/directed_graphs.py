@@ -33,8 +33,6 @@ Hypotheses.  ``shapes.py`` tests the first, and the code below names the others.
 ``DirectedCalls.result`` answers a call.  Its ``bounds`` hold in every round; ``fading_sums.py`` states its sums.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import NamedTuple, cast

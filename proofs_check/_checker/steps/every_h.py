@@ -17,8 +17,6 @@ This is Lemma H5 of ``_checker/README.md``.  ``scaling_of`` builds the round for
 powers of the registers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple, cast

@@ -33,8 +33,6 @@ Hypotheses.  ``shapes.py`` tests the first, and the code below names the others.
 ``_checker/README.md`` proves the lemmas.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 from typing import cast

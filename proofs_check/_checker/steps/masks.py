@@ -11,8 +11,6 @@ This is Lemma M of ``_checker/README.md``.  ``_followed`` takes the directions t
 ``require_means_unnoticed`` repeats that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 

@@ -13,8 +13,6 @@ A theorem for all parameters may have "d": "d".  Its bound is then linear in d, 
 the inequalities are charged to that letter.  Otherwise they are charged to "1".
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Sequence

@@ -45,8 +45,6 @@ V + U <= Y.  So X and Y bound the measure just as V and V + U do without a queue
 and 4 (``_of_the_sum``).  ``drained`` gives the model tau rounds later.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple, cast

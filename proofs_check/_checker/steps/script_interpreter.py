@@ -20,8 +20,6 @@ A *script* is a step in linear form (``scripts.py``), and *settled* is the part 
 vectors, and ``past`` says on which draws a vector depends.  ``conditions/sums.py`` builds the blocks from this record.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from fractions import Fraction

@@ -8,8 +8,6 @@ registers' means over the workers, and one of their deviations from these means.
 Its one call asks at the mean of register 1.  The new place 1 is that mean, less 1/10 of the mean of the result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -10,8 +10,6 @@ or ``stated equal k`` with a multiplier of any sign, where k is the number of th
 For example, an inexact gradient is a free vector u, with the requirement |u - g|^2 - |g|^2/4 <= 0.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from fractions import Fraction
 from typing import NamedTuple

@@ -48,8 +48,6 @@ refused.  With expected smoothness, the same holds for its growth at x_J.
 (H1), ``_with_momentum`` (H2) or ``_with_weights`` (H3), and ``_rewritten`` joins the last step.  ``inside`` is H4.
 """
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Sequence
 from fractions import Fraction

@@ -19,8 +19,6 @@ This is Lemma S of ``_checker/README.md``.  ``Units.of`` gives the unit of a for
 of the vectors of the state and sees that each step keeps them, and ``of_measure`` gives that of the measure.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence

@@ -6,8 +6,6 @@ of the loop belong to the method's previous step, or all to its next one.  The p
 so a delay or a lost step still shows.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right
 from dataclasses import replace
 

@@ -8,8 +8,6 @@ iterates.  ``Bench.compare`` runs the code on it, and sets its points beside the
 coin.  In a ``lifted`` run PyTorch gives float64 wherever the code asks for less.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property

@@ -9,8 +9,6 @@ the error is larger, further runs of the method measure three effects, which are
 magnified rounding, and the small number that guards a division by a norm.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from functools import cached_property

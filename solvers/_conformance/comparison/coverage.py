@@ -8,8 +8,6 @@ and reports what stays hidden.  The ``Bench`` holds the code and the method, and
 ``lengths`` chooses enough steps to get past every delay and warm-up.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -4,8 +4,6 @@ Only ``w.compress`` gives the code the method's draws.  Without it, correct code
 depends on a message.  A run of the method without compression shows which points do.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -6,8 +6,6 @@ inputs by five close factors, and takes the fourth difference of the results, wh
 function.  ``hidden_format`` names the format that explains such noise.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ time and then all together, and rounds them to few digits first.  ``repair`` ret
 runs agree.  For code that steps by 0.2 and a method with gamma = 0.1, that is ``{"gamma": 0.2}``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple

@@ -6,8 +6,6 @@ The ``Bench`` holds the code and the method.  Each comparison is a run of both o
 to a hyper-parameter, so that a small change of it would not have shown.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import numpy as np

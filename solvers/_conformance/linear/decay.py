@@ -8,8 +8,6 @@ gradient is ``-wd x``, so every model has ``1 - weight of the start = -wd * sum 
 ``decay_of`` fits wd to this, and ``without_decay`` rewrites the rows for the regularised gradients.
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 import numpy as np

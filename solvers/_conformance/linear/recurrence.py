@@ -8,8 +8,6 @@ not.  Gradient descent has the mean ``x <- x - gamma g`` and no deviations.
 ``Recurrence.departure`` tests the steps against a run of the code, and ``step_function`` makes a method's step of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from fractions import Fraction

@@ -10,8 +10,6 @@ are then all equal and do not communicate, which the rate of a long round needs.
 those with v are deviations from the mean, and those with w are per worker.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from fractions import Fraction
 from functools import cache, partial

@@ -1,7 +1,5 @@
 """A reading holds for a number of workers only if the code takes its steps with so many."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from verify_rates.errors import Unsupported, UsageError

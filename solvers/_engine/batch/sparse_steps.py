@@ -5,8 +5,6 @@ them by the same small matrix.  ``take_steps`` runs the step on the touched colu
 matrix, and then updates the rest at once.  The states agree with those of a plain run up to rounding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import cast

@@ -6,8 +6,6 @@ G is the worker's gradient.  ``factor_mean`` gives the mean A times the mean B. 
 operation f, and ``@word`` compiles a helper.
 """
 
-from __future__ import annotations
-
 import numpy as np
 from numba.extending import register_jitable
 

@@ -1,7 +1,5 @@
 """Finds integer arithmetic that differs in compiled code: overflows of 64 bits, and negative powers."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable, Iterable
 

@@ -5,8 +5,6 @@ the hyper-parameters as one row.  It cuts out the fields, calls the function, an
 Operations such as ``grad(w, x)`` are Numba overloads on the type of ``w``, the "world" that holds the data of the run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import cast
 

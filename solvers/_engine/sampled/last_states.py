@@ -1,7 +1,5 @@
 """The last states of runs that were too large to hold a row for every worker."""
 
-from __future__ import annotations
-
 from collections import UserDict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

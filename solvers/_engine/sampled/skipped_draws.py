@@ -4,8 +4,6 @@ Each worker has its own generator, from which its batches and its compressor dra
 generator must still move on, so that a seed gives the same run whoever computes.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Sequence
 from typing import cast

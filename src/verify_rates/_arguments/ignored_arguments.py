@@ -1,7 +1,5 @@
 """Find the arguments of a question that would have no effect, and refuse them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

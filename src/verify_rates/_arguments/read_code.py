@@ -1,7 +1,5 @@
 """Questions about a class of functions, for a method that was read from code with a weight decay or a warm-up."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

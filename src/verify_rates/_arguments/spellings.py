@@ -1,7 +1,5 @@
 """Read the settings that every function and command spells alike: a method with its values, delta, and a target."""
 
-from __future__ import annotations
-
 import logging
 import math
 import re

@@ -1,7 +1,5 @@
 """Read one of our own theorems where a claim is asked for."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from verify_rates._support.textfiles import decoded

@@ -1,7 +1,5 @@
 """Load a user's file by its path.  A neighbour is a module in the same folder that the file imports."""
 
-from __future__ import annotations
-
 import ast
 import contextlib
 import hashlib

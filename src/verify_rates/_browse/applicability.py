@@ -1,7 +1,5 @@
 """Try every analysis on a method, for ``show``."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass

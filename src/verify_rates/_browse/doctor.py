@@ -1,7 +1,5 @@
 """Check the installation: versions, solvers, data, caches, threads and the GPU."""
 
-from __future__ import annotations
-
 import os
 import platform
 import re

@@ -1,7 +1,5 @@
 """List and show methods, words, claims, papers and the other parts of the catalogue."""
 
-from __future__ import annotations
-
 import dataclasses
 import inspect
 import re

@@ -1,7 +1,5 @@
 """Format the sentences, numbers and formulas of claims as Markdown."""
 
-from __future__ import annotations
-
 import inspect
 import math
 import re

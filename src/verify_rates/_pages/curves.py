@@ -1,7 +1,5 @@
 """Curves for papers about costs and schedules.  Each compares a printed formula with a simulation."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

@@ -1,7 +1,5 @@
 """The data of a page's figure: every check of its claims, and one curve if there is one."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,7 +1,5 @@
 """Evidence in words: what a claim assumes, what its verdict rests on, and what its witness is."""
 
-from __future__ import annotations
-
 import importlib
 import inspect
 import re

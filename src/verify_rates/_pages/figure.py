@@ -1,7 +1,5 @@
 """The figure of a page, drawn from its data."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any

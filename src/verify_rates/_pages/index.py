@@ -1,7 +1,5 @@
 """The index over all pages, as Markdown: the methods side by side, every paper, and what is false or repaired."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

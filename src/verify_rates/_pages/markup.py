@@ -1,7 +1,5 @@
 """What the HTML reports share: their style, and figures inside the file."""
 
-from __future__ import annotations
-
 import base64
 import io
 from html import escape

@@ -1,7 +1,5 @@
 """Formulas as MathML, which browsers typeset without a script or a network."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Iterable

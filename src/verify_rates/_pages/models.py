@@ -1,7 +1,5 @@
 """Models of papers about costs and schedules, simulated over one parameter beside their printed formulas."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction

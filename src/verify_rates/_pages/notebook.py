@@ -1,7 +1,5 @@
 """How methods, claims, results, instances and Lyapunov functions show themselves in a notebook."""
 
-from __future__ import annotations
-
 import html
 import re
 from collections.abc import Iterable, Mapping, Sequence

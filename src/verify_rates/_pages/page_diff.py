@@ -1,7 +1,5 @@
 """Compare a stored page with a new one.  Texts and data are compared, but not pixels."""
 
-from __future__ import annotations
-
 import math
 import re
 from functools import partial

@@ -1,7 +1,5 @@
 """The bound that we prove for a paper's optimiser, and the errors that stay, as its page states them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import cache

@@ -3,8 +3,6 @@
 It opens with the answer, one figure, one table and what was run.  All the rest is folded.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from copy import deepcopy

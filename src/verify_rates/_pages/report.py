@@ -3,8 +3,6 @@
 It has filters and pictures of the witnesses, and it loads nothing from elsewhere.
 """
 
-from __future__ import annotations
-
 import base64
 import json
 import math

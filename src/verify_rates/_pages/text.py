@@ -1,7 +1,5 @@
 """The text of a paper's page, as Markdown."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections import Counter

@@ -1,7 +1,5 @@
 """The part of the HTML report on a theorem that is written as a function."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from html import escape
 

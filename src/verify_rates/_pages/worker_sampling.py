@@ -1,7 +1,5 @@
 """How a report shows that a claim's steps draw some of the workers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 

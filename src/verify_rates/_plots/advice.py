@@ -1,7 +1,5 @@
 """The picture of the advice for a network.  It needs no proof and no run, and can be read without the text."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 from dataclasses import asdict

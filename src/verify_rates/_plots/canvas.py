@@ -4,8 +4,6 @@ Like matplotlib's own settings, that style holds inside a ``with`` block.  A dra
 with ``save``, so it need not know the options.
 """
 
-from __future__ import annotations
-
 import io
 import json
 from collections.abc import Iterator, Mapping, Sequence

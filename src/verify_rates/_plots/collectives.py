@@ -1,7 +1,5 @@
 """Pictures of collectives: transfers over time, and bandwidth against size."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import matplotlib as mpl

@@ -1,7 +1,5 @@
 """The figures of a comparison.  Those of its seconds and its errors are the figures of any race."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The picture of a plan: its advice, or its race."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from matplotlib.figure import Figure

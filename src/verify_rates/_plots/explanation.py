@@ -1,7 +1,5 @@
 """The causes of the factor between a proved and a tuned time, as bars."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from matplotlib.figure import Figure

@@ -1,7 +1,5 @@
 """The constant that an O(...) needs along a family of cases."""
 
-from __future__ import annotations
-
 from matplotlib.figure import Figure
 
 from verify_rates._plots.canvas import new_figure

@@ -1,7 +1,5 @@
 """A worst-case function drawn: a curve, or level sets in the plane that shows most of the points."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import numpy as np

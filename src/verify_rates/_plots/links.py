@@ -1,7 +1,5 @@
 """Pictures of measured links."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from pathlib import Path
 

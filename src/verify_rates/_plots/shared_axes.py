@@ -4,8 +4,6 @@ A run does not know that others will follow.  So it is drawn in full, and its cu
 the axes hold a second run, ``name_by_differences`` reduces them all.  Labels and colours that a user has given stay.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import combinations

@@ -1,7 +1,5 @@
 """The figure of a sweep: curves, or a map if two keys have many values."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import numpy as np

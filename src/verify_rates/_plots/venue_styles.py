@@ -1,7 +1,5 @@
 """The fonts, sizes and lines of a figure for each venue.  This file computes no data."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Write the rows of a result as CSV, in which users' names stay text."""
 
-from __future__ import annotations
-
 import csv
 import io
 import re

@@ -1,7 +1,5 @@
 """Arguments that a wrapper adds to a function also get their lines in its docstring."""
 
-from __future__ import annotations
-
 import inspect
 from collections.abc import Mapping
 

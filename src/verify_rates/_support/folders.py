@@ -1,7 +1,5 @@
 """Keep the folders of this machine out of written files.  A home folder names its owner, and reviews are anonymous."""
 
-from __future__ import annotations
-
 import html
 import os
 import re

@@ -1,7 +1,5 @@
 """SymPy and Numba keep millions of objects alive, and each full collection of garbage visits them all."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Imports that wait until they are used; ``lazy import`` of Python 3.15 does the same."""
 
-from __future__ import annotations
-
 import builtins
 import sys
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Refuse a job that cannot fit into memory, before anything is built."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Iterator

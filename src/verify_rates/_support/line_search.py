@@ -1,7 +1,5 @@
 """A local search along one line, such as that of the logarithm of a step size."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 

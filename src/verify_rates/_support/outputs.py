@@ -3,8 +3,6 @@
 Readers report their files with ``note_input``.  A command also announces its outputs, so that it stops before its work.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

@@ -1,7 +1,5 @@
 """Who can write a folder.  The cache holds pickles and machine code, so whoever writes there can run code."""
 
-from __future__ import annotations
-
 import stat
 import sys
 from functools import cache

@@ -1,7 +1,5 @@
 """Results as plain data: ``to_dict`` and ``to_json``."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math

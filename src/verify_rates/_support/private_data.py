@@ -5,8 +5,6 @@ and in the points of a claim, and so every writer of such records calls ``for_ot
 docs/reference/compatibility.md lists the files that must keep the data.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import os

@@ -4,8 +4,6 @@
 any order (Higham, Accuracy and Stability of Numerical Algorithms, 2002, chapter 3).
 """
 
-from __future__ import annotations
-
 import math
 
 U = 2.0**-53

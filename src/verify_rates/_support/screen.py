@@ -1,7 +1,5 @@
 """The layout of a short answer.  It aims at one screen, but leaves out no warning for that."""
 
-from __future__ import annotations
-
 import html
 import re
 import textwrap

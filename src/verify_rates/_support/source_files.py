@@ -3,8 +3,6 @@
 After an edit, a pull or an upgrade, a running notebook has old and new modules.  No hash of the files describes that.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import os
 import sys

@@ -1,7 +1,5 @@
 """Text files as people save them: any usual encoding and line end, compressed or not."""
 
-from __future__ import annotations
-
 import bz2
 import csv
 import gzip

@@ -4,8 +4,6 @@ Most libraries have one limit for the whole process.  The first call that enters
 gives it back, whichever threads they run in.  The others have a limit for each thread, which each call sets for itself.
 """
 
-from __future__ import annotations
-
 import importlib
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Floats and integers of any number of bits, as the bytes of one message."""
 
-from __future__ import annotations
-
 import math
 from functools import cache
 

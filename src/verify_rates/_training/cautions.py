@@ -1,7 +1,5 @@
 """Warnings of what would otherwise spoil a training in silence.  A run gives each of them once."""
 
-from __future__ import annotations
-
 import warnings
 
 from verify_rates._training.probes import stable_outer_step

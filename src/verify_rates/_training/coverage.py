@@ -1,7 +1,5 @@
 """Which steps can train a model.  This file needs no PyTorch."""
 
-from __future__ import annotations
-
 from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers._tracing.declarations import NEED_A_COMPRESSOR, NUMBER_WORDS, VECTOR_FUNCTIONS
 from verify_rates.solvers._tracing.graph import DECISIONS, FUNCTIONS, NUMBER, Graph, Hyper, Untraceable

@@ -1,7 +1,5 @@
 """Which exchanges can begin before the step asks for them.  The time line starts each as soon as its input exists."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from verify_rates._training.coverage import MIXTURES

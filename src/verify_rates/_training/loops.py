@@ -4,8 +4,6 @@ The loop rounds after every operation.  So an entry has the same bits however th
 and the entries among threads.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """The buffers of a model, such as batch norm's statistics.  No step changes them, so each rank has its own."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 import torch

@@ -1,7 +1,5 @@
 """Which nodes of a step a worker computes next.  That depends on the graph alone, so it is worked out once."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from verify_rates._training.coverage import DRAWS, EXCHANGES, GRADIENTS, obstacle_in

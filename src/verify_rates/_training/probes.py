@@ -5,8 +5,6 @@ the way, CO2 needs alpha kappa < 1 - beta (the claim co2.5).  A run finds the sa
 A small learning rate can hide the instability, so a run may go on in spite of it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from itertools import count, islice

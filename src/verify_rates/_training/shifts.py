@@ -1,7 +1,5 @@
 """Where a step lets the weights be shifted just after their gradient, by decoupled weight decay or by a clamp."""
 
-from __future__ import annotations
-
 from verify_rates._training.coverage import DRAWS, EXCHANGES, GRADIENTS, graphs_of
 from verify_rates._training.early_exchanges import mixed_fields
 from verify_rates._training.probes import keeps_shift

@@ -1,7 +1,5 @@
 """What a run has cost on the clock, beside the price of its steps."""
 
-from __future__ import annotations
-
 import os
 from dataclasses import dataclass, replace
 

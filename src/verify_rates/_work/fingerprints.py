@@ -1,7 +1,5 @@
 """The hash of all code and data on which a piece of work depends."""
 
-from __future__ import annotations
-
 import inspect
 import json
 import os

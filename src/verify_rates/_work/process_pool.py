@@ -1,7 +1,5 @@
 """Pieces of work go to other processes, also if their methods and problems come from a notebook."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Run tasks in several processes or on a dask cluster.  Checks, attacks, sweeps and comparisons all use this runner."""
 
-from __future__ import annotations
-
 import logging
 import math
 import os

@@ -6,8 +6,6 @@ So the caller lists every such place that the work reaches, with a digest of wha
 the same places, and computes only if it finds the same.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import hashlib
 import importlib

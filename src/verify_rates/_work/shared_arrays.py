@@ -4,8 +4,6 @@ joblib writes each of them to shared memory once, and a worker maps it.  An answ
 it, and so gets the caller's own.
 """
 
-from __future__ import annotations
-
 import io
 import pickle
 import sys

@@ -1,7 +1,5 @@
 """The share of the work that is done, and the time that is left, also while other processes do the work."""
 
-from __future__ import annotations
-
 import tempfile
 import threading
 import time

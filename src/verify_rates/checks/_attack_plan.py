@@ -3,8 +3,6 @@
 Progress is stored and resumed.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import re

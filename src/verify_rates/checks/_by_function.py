@@ -1,7 +1,5 @@
 """The part of ``check`` for theorems that are written as functions: choose them, and search each."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -6,8 +6,6 @@ tries to extend a pass to a proof for all parameters.  It also applies a control
 refute even a grossly damaged bound, and then "consistent" becomes "inconclusive".
 """
 
-from __future__ import annotations
-
 import math
 import time
 from contextlib import suppress

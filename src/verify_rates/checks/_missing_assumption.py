@@ -1,7 +1,5 @@
 """The least added assumption with which a refuted claim survives.  A paper may state it in its prose."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from typing import NamedTuple

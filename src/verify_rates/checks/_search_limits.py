@@ -3,8 +3,6 @@
 Each reason is a clause for the answer, which is then inconclusive.  A proof makes them irrelevant.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from verify_rates.checks._attacks.quantifiers.check import is_quantified

@@ -4,8 +4,6 @@ The whole table takes minutes, so ``_tightness_table.json`` stores it.
 ``verify-rates theorems`` computes rows again and compares them.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The measure ``held_out_accuracy`` rises, and its target is a value of its own."""
 
-from __future__ import annotations
-
 import copy
 import dataclasses
 import math

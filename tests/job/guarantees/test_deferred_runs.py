@@ -1,7 +1,5 @@
 """A tuned sweep without bounds makes its untuned runs only when they are read."""
 
-from __future__ import annotations
-
 import pickle
 
 import pytest

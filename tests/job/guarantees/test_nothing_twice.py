@@ -1,7 +1,5 @@
 """A sweep holds its samples once, searches for x* once, and makes each run once."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

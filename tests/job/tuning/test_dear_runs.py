@@ -1,7 +1,5 @@
 """Dear runs get a cheap search.  Small tasks are declared dear here, and their steps are counted."""
 
-from __future__ import annotations
-
 import numpy as np
 import pytest
 

@@ -1,7 +1,5 @@
 """Learning rates race with runs that resume.  A small task is declared large and expensive here."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """``guarantee`` tunes for what was asked: the fewest steps to an accuracy or a loss, or the best last value."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

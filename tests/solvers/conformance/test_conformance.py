@@ -1,7 +1,5 @@
 """conforms on real shapes, what it would have seen, Flower's own rounds, and its repairs."""
 
-from __future__ import annotations
-
 import itertools
 from collections import deque
 from functools import partial

@@ -1,7 +1,5 @@
 """read claims only what it saw: the workers, the rounds, the last steps, and a weight decay."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from functools import partial

@@ -1,7 +1,5 @@
 """conforms, read and the property tests, against the real libraries."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -4,8 +4,6 @@ whose key does not know it.
 The arguments are names of methods; the cache must be empty.
 """
 
-from __future__ import annotations
-
 import sys
 from types import CodeType, FunctionType
 

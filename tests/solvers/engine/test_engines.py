@@ -2,8 +2,6 @@
 the problem and the threads.
 """
 
-from __future__ import annotations
-
 import os
 import pathlib
 import shutil

@@ -1,7 +1,5 @@
 """Runs with CuPy, and clear words where there is no GPU.  `make gpu` needs a real one, and CI imitates it."""
 
-from __future__ import annotations
-
 import os
 import sys
 import types

@@ -1,7 +1,5 @@
 """Long and large runs: compiled code takes over from the arrays, schedules are cheap, and memory follows the data."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import tracemalloc

@@ -1,7 +1,5 @@
 """One compiled kernel runs the graphs of every step and measure, and it computes what Python does."""
 
-from __future__ import annotations
-
 import math
 import tracemalloc
 from functools import partial

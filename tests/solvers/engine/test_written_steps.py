@@ -1,7 +1,5 @@
 """A step that is written out from its graphs does what the user's function does."""
 
-from __future__ import annotations
-
 import math
 import weakref
 

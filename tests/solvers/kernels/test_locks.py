@@ -1,7 +1,5 @@
 """Processes that share a cache folder do each piece of work once."""
 
-from __future__ import annotations
-
 import pytest
 from filelock import FileLock, Timeout
 from numba import types

@@ -1,7 +1,5 @@
 """The internals of Numba that the engine uses.  Run this file and test_engines.py before allowing another version."""
 
-from __future__ import annotations
-
 import math
 import tomllib
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Contractions against closed forms, against worst cases of the Lyapunov function found, and against runs."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math

@@ -1,7 +1,5 @@
 """EF21 with unequal workers: the numbers of docs/findings/exact_tables.md."""
 
-from __future__ import annotations
-
 import math
 from pathlib import Path
 

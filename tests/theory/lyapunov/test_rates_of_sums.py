@@ -2,8 +2,6 @@
 published numbers and worst cases of several steps.
 """
 
-from __future__ import annotations
-
 import copy
 import json
 from dataclasses import replace

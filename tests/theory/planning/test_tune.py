@@ -1,7 +1,5 @@
 """Best parameters against closed forms, and what is not found is said."""
 
-from __future__ import annotations
-
 import json
 import math
 

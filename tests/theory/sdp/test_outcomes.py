@@ -2,8 +2,6 @@
 so does senseless input.
 """
 
-from __future__ import annotations
-
 import math
 
 import pytest

@@ -1,7 +1,5 @@
 """The same answer whatever the rounding and the units, and no end shown that is not true."""
 
-from __future__ import annotations
-
 import json
 import math
 import random

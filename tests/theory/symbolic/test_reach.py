@@ -1,7 +1,5 @@
 """What states runs reach, and contractions of the whole catalogue on them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fractions import Fraction
 from functools import cache

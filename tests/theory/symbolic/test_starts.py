@@ -1,7 +1,5 @@
 """Claims about every step of a run: their worst cases start in the states that runs reach."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple

@@ -2,8 +2,6 @@
 equal ones reduce to what is known, sizes and times do not depend on numbers.
 """
 
-from __future__ import annotations
-
 import math
 
 import pytest

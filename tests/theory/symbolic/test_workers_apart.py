@@ -1,7 +1,5 @@
 """Workers kept apart: what mean and deviation say of exchangeable ones, and mixing matrices taken exactly."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Time lines on fairly shared links: event simulation against hand-made processor sharing, and against queues."""
 
-from __future__ import annotations
-
 import json
 import random
 

@@ -5,8 +5,6 @@ SimGrid comes with Debian (``apt-get install python3-simgrid``) for Debian's own
 so it runs in a process of its own.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import random

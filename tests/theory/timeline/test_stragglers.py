@@ -2,8 +2,6 @@
 and never falls below that of the mean.
 """
 
-from __future__ import annotations
-
 import json
 import math
 

@@ -1,7 +1,5 @@
 """The stored table of exact worst cases: rows again, and what the text says about them."""
 
-from __future__ import annotations
-
 import csv
 import importlib.util
 import json

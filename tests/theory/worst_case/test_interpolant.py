@@ -1,7 +1,5 @@
 """Worst-case functions everywhere: through the recorded points, of their class between them, and in pictures."""
 
-from __future__ import annotations
-
 import dataclasses
 
 import numpy as np

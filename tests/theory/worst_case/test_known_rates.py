@@ -1,7 +1,5 @@
 """Every row of the table of known rates that the words can say: tight ones reproduced, loose ones shown to be valid."""
 
-from __future__ import annotations
-
 import json
 import math
 from dataclasses import replace

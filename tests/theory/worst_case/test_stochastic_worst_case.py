@@ -2,8 +2,6 @@
 against closed forms and exact enumerations.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

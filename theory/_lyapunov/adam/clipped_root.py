@@ -10,8 +10,6 @@ it is that each entry of m is multiplied by some number from 1/1.1 to 10.
 ``_WorldWithRanges``, where all that is made of squares is a ``_Range``, an interval that holds its entries.
 """
 
-from __future__ import annotations
-
 import numbers
 from collections.abc import Callable, Collection, Iterable
 from dataclasses import dataclass, replace

@@ -13,8 +13,6 @@ physical units.  ``_settle`` refuses a factor that is left on anything but a quo
 and ``moments.py`` accounts for them in the inequalities of the quotient.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from fractions import Fraction
 from typing import NamedTuple, NoReturn

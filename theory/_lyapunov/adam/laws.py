@@ -12,8 +12,6 @@ The *numerator* of a quotient may be any combination of one such m and the newes
 numerator in m and g, and ``check`` refuses a step that breaks a law.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

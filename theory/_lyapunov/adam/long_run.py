@@ -17,8 +17,6 @@ eps that is covered.  For beta = 0.9 and theta = 0.999, C is about 1.01.  ``cloc
 ``Reserve.after_paying`` moves p.
 """
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 from typing import NamedTuple

@@ -18,8 +18,6 @@ bound from ``_largest_square``.  ``kept_squares`` lists the new fields for a cer
 ``steps/adam_quotient.py`` tests again.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace

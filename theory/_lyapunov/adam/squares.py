@@ -10,8 +10,6 @@ the two add up to 1, and gives the *memory* 0.999 of this running mean.  Sums an
 computed.  Anything else, such as the squares of two vectors in one sum, is refused.
 """
 
-from __future__ import annotations
-
 import numbers
 from dataclasses import dataclass, replace
 from fractions import Fraction

@@ -12,8 +12,6 @@ A bound on the mean over k rounds has no q, so only its limit is changed.  A ``F
 certificate, which the independent checker has accepted.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Mapping

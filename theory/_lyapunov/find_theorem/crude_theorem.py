@@ -10,8 +10,6 @@ A theorem holds for all steps below a limit.  A method that needs long steps to 
 The ``Template`` is the method with its class of problems.  Here numbers such as delta keep the user's values.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from fractions import Fraction
 

@@ -11,8 +11,6 @@ further parameter, so that the terms of the drift vanish at H = 1.
 A ``Template`` is the method with a choice of the theorem's parameters.  A ``Finding`` with a certificate is a theorem.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 

@@ -7,8 +7,6 @@ A ``Question`` is the method with its hyper-parameters and its class of problems
 a certificate, and else a conjecture.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace

@@ -17,8 +17,6 @@ A parameter enters by its normalised value u in (0, 1], such as delta or 1 - bet
 *limit* is the theorem's largest step size.  Nothing is proved here: the prover gets the terms with unknown constants.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import math

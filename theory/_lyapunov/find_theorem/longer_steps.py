@@ -15,8 +15,6 @@ A small mu or many workers may allow a longer step, as in Scaffnew's ``min(1, p^
 negative exponents.  All exponents and slopes are multiples of 1/2, and are stored doubled.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

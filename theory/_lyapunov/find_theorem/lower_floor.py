@@ -12,8 +12,6 @@ A ``Finding`` is a theorem if it has a certificate.  A *part* of its bound is th
 such as sigma2, in the floor or in the *start*, which falls with k.  *Features* are the vectors that V is built from.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Iterator, Sequence

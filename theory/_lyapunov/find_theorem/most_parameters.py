@@ -15,8 +15,6 @@ For example, the conjecture ``gamma <= delta/tau`` may have no proof.  A theorem
 perhaps one in both parameters for ``gamma <= delta^2/tau``.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 from collections.abc import Iterator

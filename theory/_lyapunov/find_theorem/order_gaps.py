@@ -14,8 +14,6 @@ A point is given by the parameters' normalised values u in (0, 1], such as delta
 limit.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import replace

@@ -14,8 +14,6 @@ beta must shrink as omega grows, so it is *tied* to that: ``beta = 1/(1 + omega)
 is viable.  If none is, the number keeps its value.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import logging

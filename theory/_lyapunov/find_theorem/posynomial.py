@@ -10,8 +10,6 @@ The exponents come from a finite grid.  A beam search chooses among them, one te
 least squares gives the coefficients.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

@@ -9,8 +9,6 @@ it.  Only what the checker accepts has a certificate; all else stays a conjectur
 fall with k.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -10,8 +10,6 @@ operator make the term in r.  ``state_theorem/weight.py`` then chooses r, which 
 F0 is f(x_0) - inf f, and the terms without k are the *floor*.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace

@@ -9,8 +9,6 @@ For SCAFFOLD, ``gamma sigma2/n + gamma^2 sigma2`` becomes ``gamma alpha sigma2/n
 effective step gamma alpha, the second term falls like 1/alpha^2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace

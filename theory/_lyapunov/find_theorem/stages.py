@@ -17,8 +17,6 @@ theorem is to give it more parameters, and to *sharpen* it is stage 3.  A ``Temp
 ``Finding`` is a theorem if it has a certificate, and else a conjecture.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace

@@ -15,8 +15,6 @@ A *ray* is a direction in which some parameters get small together: along (1, 0,
 All step sizes in this file are binary logarithms.  Nothing is proved here.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Mapping, Sequence

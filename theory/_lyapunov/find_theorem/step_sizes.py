@@ -9,8 +9,6 @@ A step *scales with L* if it makes the same iterates for c f and gamma/c as for 
 L = 1 cover every L.  The ties go into the ``Template``, which describes the theorem to be sought.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

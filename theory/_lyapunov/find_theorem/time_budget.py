@@ -12,8 +12,6 @@ For example, a search has 60 s and finds a theorem after 10 s.  Sharpening uses 
 more parameter then still gets 50 s.
 """
 
-from __future__ import annotations
-
 import copy
 import enum
 from collections.abc import Callable, Iterator

@@ -13,8 +13,6 @@ weights have so much room that no monomials describe them.  This file finds ``mi
 handed to the prover.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

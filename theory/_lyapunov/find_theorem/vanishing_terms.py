@@ -11,8 +11,6 @@ A bound has a *start* that falls with k, and a *floor* that does not.  Each of t
 terms are known here by the names of their constants.  zeta2_sup bounds the heterogeneity at every point.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Iterator
 from dataclasses import replace

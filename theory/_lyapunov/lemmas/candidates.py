@@ -16,8 +16,6 @@ The mean of a norm may have a lemma of its own, since its noise has the factor 1
 the likely ones first.  Only the norms that a proof comes to need get a lemma.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Sequence
 from functools import reduce

@@ -4,8 +4,6 @@ The page prints a vector as the certificate writes it, so its form is chosen her
 is written in its parts, such as  -[v - grad f_i(x)] + [grad f_i(x+) - grad f_i(x)].
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

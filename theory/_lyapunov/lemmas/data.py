@@ -4,8 +4,6 @@ They describe what the checker has accepted, and test nothing.  A tuple here is 
 or a name.  ``proofs_check/_checker/lemmas/terms.py`` lists the items and the terms.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import NotRequired, TypedDict
 

@@ -7,8 +7,6 @@ pay for what the other lemmas bring.  With convexity, |z+ - x*|^2 is expanded, a
 inequality of three points.  If u is no sum of gradients, the rest is paid for by strong convexity.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cached_property, reduce
 from typing import cast

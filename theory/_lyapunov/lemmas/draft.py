@@ -5,8 +5,6 @@ V+ <= (1 - rho) V + C.  If the measure also reads norms, these settle faster tha
 Y+ <= (1 - r) Y + C'  then bounds them, and is paid for by what the first has left.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress

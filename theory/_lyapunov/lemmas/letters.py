@@ -4,8 +4,6 @@ With beta in [0, 1), the share is u = 1 - beta.  So the text "gamma*beta/(1 - be
 written back with the vanishing factor beta = 1 - u.
 """
 
-from __future__ import annotations
-
 import ast
 import math
 from collections import Counter

@@ -5,8 +5,6 @@ gamma L must be below a multiple of delta.  An order that follows from one other
 no limit of its own.  Each limit then gets the least simple divisor with which all needs are met.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

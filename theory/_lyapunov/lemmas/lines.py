@@ -1,7 +1,5 @@
 """The records of a proof in lines: terms, moves, lines and lemmas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 

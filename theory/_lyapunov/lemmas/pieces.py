@@ -9,8 +9,6 @@ is two pieces: that at x*, and the rest.  So for EF21
 A piece may stand under a mixing matrix, or in an average over the local steps.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 from collections import defaultdict

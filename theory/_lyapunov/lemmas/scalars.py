@@ -7,8 +7,6 @@ called *vanishing*.  Signs are read from Bernstein's coefficients, for each powe
 down to u.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Mapping

@@ -4,8 +4,6 @@ A *tie* is a product of powers of 1/2 and of the problem's shares: delta, 1/(1 +
 are tried first.  If a candidate has a proof with these, each power is lowered as far as that candidate allows.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """One vector for each worker, as a combination of the means and the deviations of unknowns, under linear maps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple
 

@@ -8,8 +8,6 @@ margin gives smaller constants and shorter steps.  Where nothing flows back, the
 The negative terms of the first lemma pay for the flows into the gradient and into the function gap.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

@@ -10,8 +10,6 @@ solved by a chain of inequalities for one local step each (``long_program.py``).
 ``LongBounds`` searches over q as ``proof/rate_choice.py`` does, with the programs and the quadratics of a long round.
 """
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import dataclass
 from fractions import Fraction

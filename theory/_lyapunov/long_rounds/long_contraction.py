@@ -12,8 +12,6 @@ worker's gradient at x*.  From that state the method moves as it does with a com
 checks the best point in fractions.  ``lyapunov`` writes V in the form that a short round gives.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from fractions import Fraction

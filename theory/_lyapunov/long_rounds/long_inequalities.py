@@ -17,8 +17,6 @@ of the round.  All draws of the run count as one draw, since no worker sees thos
 ``Storage.closing`` build the two inequalities.  ``long_program.py`` chooses their weights.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace

@@ -12,8 +12,6 @@ it, as it does a control variate.
 refuses what the proof of ``long_program.py`` does not cover.  ``moving`` and ``still`` sort the places.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass

@@ -20,8 +20,6 @@ is a ``Posed``: a table, with the unknown numbers that weigh its rows.  ``search
 ``proof_at`` turns its answer into fractions, and ``LongProof.holds`` checks these exactly.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

@@ -13,8 +13,6 @@ For example, local gradient descent with the curvatures a and b multiplies the s
 several curvatures from mu to L, and keeps the slowest.  ``place_sizes`` gives ``long_round.py`` its units.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Sequence

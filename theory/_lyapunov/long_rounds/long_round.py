@@ -11,8 +11,6 @@ moves the model by about 1 (``world``).  Units are powers of two, so they cost n
 change no inequality.  ``ScaledRound`` applies them when it makes an unknown gradient or noise.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -12,8 +12,6 @@ bound from quadratics, and an upper bound from ``proved_factor.py``.  The answer
 prover of rates proves the factor in fractions.  Otherwise a worst case in doubles has verified it.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator

@@ -8,8 +8,6 @@ can read and evaluate.  A contraction and a neighbourhood take their numbers fro
 searches for proofs over them, and ``NamedRound.lyapunov`` turns a proof's weights into the matrices of V.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 from fractions import Fraction
 from functools import cached_property

@@ -12,8 +12,6 @@ works in doubles: ``_proposals`` finds V, and worst cases verify its descent (``
 (``_above_distance``), and bound it at the start (``_at_start``).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace

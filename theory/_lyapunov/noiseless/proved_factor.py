@@ -8,8 +8,6 @@ A proof in fractions needs a little room.  ``_Prover.proved`` raises q by about 
 all that the proof costs: 0.81 becomes about 0.81 + 8e-10.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import cached_property

@@ -12,8 +12,6 @@ The prover of rates is not used here.  The growth that rounding leaves, about 1e
 below the least constant of any bound without growth.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace

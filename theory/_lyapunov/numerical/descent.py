@@ -13,8 +13,6 @@ small multiple of the *controlled measure*, so that V says something about the i
 gradients at the iterates, less those at x*, or else their squared distances to x*.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import NamedTuple

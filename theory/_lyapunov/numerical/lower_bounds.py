@@ -12,8 +12,6 @@
 largest rho that it shows (``_largest_shown``).
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

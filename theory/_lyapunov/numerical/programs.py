@@ -12,8 +12,6 @@ For gradient descent, the features are x - x* and grad f(x), and P weighs their 
 ``pose`` runs the round on symbols, and returns the arrays as ``Posed``.  ``Posed.lyapunov`` turns a P into a V.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction

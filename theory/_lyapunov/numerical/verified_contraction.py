@@ -8,8 +8,6 @@ iterates' error that V must exceed.  ``_verified`` maximises V after a round sub
 upper end, and gets the lower end from ``lower_bounds.py``.  The search stops once the ends agree to a relative 1e-5.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

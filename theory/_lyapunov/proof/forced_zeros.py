@@ -9,8 +9,6 @@ the diagonals finds such squares (facial reduction; Permenter and Parrilo 2018).
 marks their unknowns as flat.  ``rate_program.py`` then searches again, with exact equations for their products.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction

@@ -15,8 +15,6 @@ and the share together.
 All searches here are local.  They propose; the exact check of the proof decides.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Iterable, Iterator

@@ -17,8 +17,6 @@ cancels for all u.  Its products must then cancel too, which is imposed by equat
 ``holds`` tests the signs, the equations and the matrices exactly.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

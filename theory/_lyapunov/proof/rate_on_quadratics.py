@@ -16,8 +16,6 @@ With coins, the ends are those of the model's expectation over the coins.  By Je
 model too.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

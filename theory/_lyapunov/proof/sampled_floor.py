@@ -12,8 +12,6 @@ whatever n is.  Compressors and gossip are left out here: the first may be the i
 ``_map`` gives the matrix of a round, and ``_limit`` squares it until the distance settles.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from dataclasses import dataclass

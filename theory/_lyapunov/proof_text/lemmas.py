@@ -9,8 +9,6 @@ Others treat stale models, directed graphs, masks, entrywise factors, Adam, and 
 ``proofs_check/_checker/README.md`` proves them.  A page cites them by their names there.
 """
 
-from __future__ import annotations
-
 import math
 
 from verify_rates.solvers._operators.builtin_operators import Share

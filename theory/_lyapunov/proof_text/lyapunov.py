@@ -9,8 +9,6 @@ writes V term by term.  If that is too long, ``Lyapunov.outline`` lists the feat
 certificate.  If some vector has no name, it describes V in words.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass

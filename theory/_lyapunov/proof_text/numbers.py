@@ -12,8 +12,6 @@ which the printed theorem still follows (``printed_costs``).  ``with_short_weigh
 which its inequalities still hold in fractions.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterable

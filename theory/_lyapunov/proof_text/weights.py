@@ -1,7 +1,5 @@
 """Weights of V that are polynomials, written exactly.  A long one gets a name, and a row of its own."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 

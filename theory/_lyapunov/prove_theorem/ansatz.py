@@ -27,8 +27,6 @@ A ``LinearForm`` stores ``sum a y u^e`` as ``{(y, e): a}``.  A ``Row`` stores th
 ``{y: a}``.  The unknown UNIT is the number 1.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import Counter, defaultdict

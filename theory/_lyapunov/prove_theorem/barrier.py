@@ -13,8 +13,6 @@ those of Nesterov and Todd, with Mehrotra's corrector.  In their scaling, S and 
 ``interior_point`` is the entry.  The inner loops are compiled, in ``blocks.py``.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Sequence
 from functools import cache, cached_property

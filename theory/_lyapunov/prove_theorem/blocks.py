@@ -13,8 +13,6 @@ matrix, ``diag(eigenvalues)``.  dS and dX are their moves in a Newton step.
 In all loops, ``entry`` is a position in the vector of all blocks, and ``offset`` is one in the stored A.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

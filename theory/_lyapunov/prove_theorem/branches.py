@@ -11,8 +11,6 @@ that the theorem bounds, may be a user's code too, and is searched in the same w
 Both are read from *traces*: graphs of the operations that the code performs, one for each path through it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from fractions import Fraction
 

@@ -22,8 +22,6 @@ a proof is often affine in w.
 A ``Scalar`` is a rational function of a chart's variables.  V is the Lyapunov function.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable
 from dataclasses import dataclass, replace

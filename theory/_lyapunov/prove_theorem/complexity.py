@@ -9,8 +9,6 @@ not.  A term ``C gamma^p`` of the floor asks for a step of the order ``C^(-1/p)`
 In a linear rate C0 stands inside a logarithm, which counts as a small power.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import sympy as sp

@@ -17,8 +17,6 @@ that.  If a functional f, a combination of columns, replaces column j, that quot
 coefficients are polynomials in the parameters and their inverses, stored as ``{column: {exponents: number}}``.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence

@@ -17,8 +17,6 @@ the prover tries several.  If all fail, it treats ``u <= v`` and ``v <= u`` apar
 ``scales.slopes`` is indexed by the point, the size and the variable.  ``scales.depths`` holds -log2 of the points.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from verify_rates.theory._lyapunov.prove_theorem.charts import Cut

@@ -11,8 +11,6 @@ exact fraction.
 Linear equations are solved in fractions, so that they hold exactly whatever the free unknowns are rounded to.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import math

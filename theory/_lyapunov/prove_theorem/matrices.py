@@ -18,8 +18,6 @@ two *sides*, which are orthogonal: its mean over the workers, and the workers' d
 ``ParametricProgram`` holds what ``system.py`` and ``../schedules/system.py`` have in common.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import defaultdict
 from collections.abc import Mapping, Sequence

@@ -11,8 +11,6 @@ floating point often fail to find v, so it is taken out beforehand.
 For gradient tracking, v moves a worker's gradients and its stored last gradient by the same vector.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

@@ -17,8 +17,6 @@ The two subclasses here only override what does not carry over to a proof for al
    world makes the same unknowns, although other ones would keep more digits in floating point.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction

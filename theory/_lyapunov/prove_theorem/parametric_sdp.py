@@ -23,8 +23,6 @@ its limit.  If that limit is a minimum, the box is one *chart*: a part of the re
 *cut* ``delta = u p`` has stretched to a whole box.  The *uncut* variables are the original ones, here delta and p.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import defaultdict

@@ -15,8 +15,6 @@ An entry is stored as ``{(unknown, exponents): number}``.  The first ``scaled_co
 variables, and those of mu and 1/n follow.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence

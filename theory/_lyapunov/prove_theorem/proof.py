@@ -10,8 +10,6 @@ The theorem must hold on all charts, so each constant of its bound gets the larg
 to two digits.  Charts that need 2.31 and 1.7 give 2.4.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

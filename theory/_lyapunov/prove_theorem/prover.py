@@ -19,8 +19,6 @@ The others stand for parameters such as delta.  A point is given by its *depths*
 times a polynomial with unknown coefficients.
 """
 
-from __future__ import annotations
-
 import itertools
 import logging
 from collections.abc import Callable, Iterator, Sequence

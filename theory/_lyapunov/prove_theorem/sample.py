@@ -10,8 +10,6 @@ That factor is no polynomial in 1/n, as the search needs.  So an upper bound sta
 the bounds are 0.08 and 0.032.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from fractions import Fraction
 

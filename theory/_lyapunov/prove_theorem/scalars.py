@@ -9,8 +9,6 @@ it has that sign in (0, 1).  For example, ``1 - u + u^2`` has the coefficients 1
 The arithmetic is that of FLINT: ``fmpq`` is its fraction, and ``fmpq_mpoly`` its polynomial in several variables.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import operator

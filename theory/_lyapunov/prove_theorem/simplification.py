@@ -8,8 +8,6 @@ if the program still has a solution, with constants of the bound that are not mu
 The row ``{c: 1, UNIT: -2}`` is the equation c = 2.  The *measure* is the quantity that the theorem bounds.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from decimal import ROUND_CEILING

@@ -12,8 +12,6 @@ floor ``{sigma2: C1 gamma/n}``.  That says: for gamma <= 1, the mean is at most 
 C0 and C1 are unknown constants.  The prover finds them, and ``with_constants`` puts them in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from fractions import Fraction

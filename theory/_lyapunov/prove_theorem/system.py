@@ -16,8 +16,6 @@ for each source of error (a ``Letter``: D, sigma2, ...) in the start, and one fo
 Each use of an assumption is a *condition*.  The constraints are collected here, and solved in ``parametric_sdp.py``.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections import defaultdict
 from collections.abc import Iterator, Mapping

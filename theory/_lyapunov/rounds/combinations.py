@@ -4,8 +4,6 @@ A feature is something that a question or its step has.  What is no refusal may 
 the form that a lemma needs, such as equal local steps, is tested where that lemma is used.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple, Protocol

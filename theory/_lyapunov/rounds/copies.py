@@ -10,8 +10,6 @@ A copy that starts at 0 begins ``||x_0||`` away from the model.  Only the start 
 nothing does.  ``about_the_origin`` words the refusal, with its remedy.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Collection
 from fractions import Fraction

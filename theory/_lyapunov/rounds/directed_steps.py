@@ -14,8 +14,6 @@ Every other call of ``gossip`` or ``push`` gets a field for its last result (``_
 ``_WorldWithMemory`` the second.  ``directed_calls`` says which calls are left, and so which constants a rate needs.
 """
 
-from __future__ import annotations
-
 import numbers
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

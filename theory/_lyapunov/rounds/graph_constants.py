@@ -15,8 +15,6 @@ So its gain is that of C, with each entry of e over that worker's least weight, 
 mean(w_k^2).  Let C v = v.  The next ratios w/v are averages of the present ones, so these bound all later weights.
 """
 
-from __future__ import annotations
-
 import math
 from decimal import ROUND_CEILING, ROUND_FLOOR
 from fractions import Fraction

@@ -18,8 +18,6 @@ fields (``_fading``).  ``_added_up`` treats the first two cases above, and ``_we
 rewrites the last step of the round, so that it reads the fields after H steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 

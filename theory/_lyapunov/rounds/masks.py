@@ -11,8 +11,6 @@ the models on the chosen entries.  It equals x - M e, so on average it leaves at
 M mean(v).  It is *clean* if it holds none.  The model and all points at which gradients are taken must stay clean.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Sequence
 

@@ -8,8 +8,6 @@ So c has the *offset* 1, and the model has 0.  A bound for such a method need no
 then solves for the multiples with which no place moves, and the argument of no call changes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from verify_rates.theory._symbolic.scripts.products import NOTHING

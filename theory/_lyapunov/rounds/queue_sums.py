@@ -14,8 +14,6 @@ the error memory, with which item + next p - p holds only gradients.  ``in_fligh
 and an old p, and states the inequalities.  ``drained`` gives the model once all items have arrived.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from fractions import Fraction

@@ -12,8 +12,6 @@ knot.  For example, tau = 17 has the knots 0, 7, 12, 15 and 16, so five numbers 
 of its own, so that the matrices stay sparse.  ``knots`` and ``sums`` follow.  Beyond tau = 64, see ``queue_sums.py``.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import dataclass
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """Numbers of a bound, rounded so that the bound stays true."""
 
-from __future__ import annotations
-
 import math
 from decimal import ROUND_CEILING
 from fractions import Fraction

@@ -13,8 +13,6 @@ values at ``_points``, and results of nonlinear operators (``_probes``).  ``feat
 ``round_scripts.py`` explains places, scripts, writers and worlds.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

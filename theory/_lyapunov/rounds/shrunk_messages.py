@@ -1,7 +1,5 @@
 """A method whose compressed vectors are multiplied by k/d.  A certificate states that share."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

@@ -14,8 +14,6 @@ SGD, u is gamma times a gradient, so the first inequality asks for gamma L tau <
 own derivation, in ``_checker/steps/fading_sums.py``.  The calls on a directed graph bring their fading sums with them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from fractions import Fraction

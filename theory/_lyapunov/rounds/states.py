@@ -15,8 +15,6 @@ Each property of ``ReachedRound`` runs the round with simple answers for its cal
 They only guide the search.  The independent checker knows nothing of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction

@@ -12,8 +12,6 @@ use of t.  ``summed_script`` joins their *scripts* (``round_scripts.py``) into o
 ``inside_script`` gives the state at a random step of the round, for a bound on the mean over all steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

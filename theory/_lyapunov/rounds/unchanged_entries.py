@@ -9,8 +9,6 @@ under the lemma's condition, which a class does not state; the caller must know 
 For any other pair of vectors, a proof still takes ``outside`` for an arbitrary mask.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field, replace
 
 from verify_rates.solvers._tracing.graph import Graph, Hyper

@@ -17,8 +17,6 @@ leading coefficients are singular (``straighten``).  The *order* of an entry is 
 solves the program in doubles, and tests the result in fractions (``is_semidefinite``).
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

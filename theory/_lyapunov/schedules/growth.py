@@ -7,8 +7,6 @@ spectral radius.  For gradient descent with steps that tend to 3, and c = 1, tha
 does not show divergence, so ``_runs_far`` also runs the method from its start, and sees whether the model goes far.
 """
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import NamedTuple
 

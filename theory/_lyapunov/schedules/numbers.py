@@ -7,8 +7,6 @@ divide by ``t + 40``, but not by ``t`` or ``t - 3``.  The test is only sufficien
 (``require_divisor``) and the sign of each proximal step size, and adds up the degrees over the round.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from verify_rates.solvers._tracing.graph import NUMBER, SMOOTH, Path

@@ -6,8 +6,6 @@ those of a second function W.  ``page_of`` writes the theorem, ``_definitions`` 
 induction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from decimal import ROUND_FLOOR
 from fractions import Fraction

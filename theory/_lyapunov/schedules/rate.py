@@ -6,8 +6,6 @@
 ``growth.py`` looks for a quadratic that diverges.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from decimal import ROUND_FLOOR
 from fractions import Fraction

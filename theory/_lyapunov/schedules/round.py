@@ -8,8 +8,6 @@ The first round has u = 1, late rounds have u near 0, and the round after u has 
 and ``slowing`` is the power of 1/k with which that falls: 1 in the example.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

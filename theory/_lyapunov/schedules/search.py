@@ -13,8 +13,6 @@ that fall like 1/t^2 or faster get none, since their sum is finite.
 coefficients.  Then ``_tidied`` drops negligible terms, and ``with_short_weights`` rounds V.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence

@@ -19,8 +19,6 @@ A ``Plan`` fixes the factor and the powers of u in the levels.  ``Induction`` po
 (``_add``), and compares the charges with the levels (``_compare``).
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 from collections import defaultdict

@@ -16,8 +16,6 @@ parses the text (``text_parser.py``).  ``Agreement.require`` compares the clause
 its ``_points`` the region, the constants and the bound.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import re

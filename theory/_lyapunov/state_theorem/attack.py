@@ -15,8 +15,6 @@ problems that the text allows there (``_instances``), and divides their error by
 ``Attack.blind_spot`` makes the two further tests of a conjecture.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import re

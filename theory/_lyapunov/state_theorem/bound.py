@@ -12,8 +12,6 @@ gamma is *lasting*: no eps below it is reached.
 ``rounds`` gives the terms of the complexity, by ``_at_best_step``, and ``complexity`` prints them.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """What the checker says of a certificate.  All that a theorem prints comes through this file."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Mapping

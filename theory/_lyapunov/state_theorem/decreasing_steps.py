@@ -8,8 +8,6 @@ The progress is 1 - q for the factor q of the theorem for constant steps, and c 
 gamma_k.  The checker has accepted both numbers.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from fractions import Fraction
 

@@ -9,8 +9,6 @@ that fits best, and then one whose powers are rounded up.  Neither is proved, an
 shown.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from fractions import Fraction

@@ -6,8 +6,6 @@ shares, ``with_complement`` joins pairs of terms into one with a factor such as 
 print them.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Mapping, Sequence

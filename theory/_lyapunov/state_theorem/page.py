@@ -1,7 +1,5 @@
 """A theorem for all parameters as a paper prints it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from verify_rates.theory._lyapunov.state_theorem.monomials import in_latex

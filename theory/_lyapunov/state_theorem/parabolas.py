@@ -11,8 +11,6 @@ fall, and ``_step`` makes the map of M from them.  ``_Stretch.then`` composes su
 the expected ``|x - x*|^2`` for each ``Source`` of error alone.  Every stale model is the oldest one.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import math

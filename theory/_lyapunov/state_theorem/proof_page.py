@@ -10,8 +10,6 @@ polynomial in these ratios.
 and the inequalities that give the bound (``_descent``).  ``multipliers_page.py`` adds their multipliers, where it can.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A theorem in brief: where it holds, its bound term by term, its complexity, and all its assumptions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from verify_rates._support.screen import COLUMNS, paragraphs, wrapped

@@ -1,7 +1,5 @@
 """What an answer says about its own limits: an empty bound, a search that was cut short, and numbers that stay."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 

@@ -5,8 +5,6 @@ printed formula, in which a space is a product: ``2 gamma^2/n`` is 0.5 at gamma 
 an assumption by its words.  ``agreement.py`` and ``attack.py`` test the theorem through these.
 """
 
-from __future__ import annotations
-
 import ast
 import operator
 import re

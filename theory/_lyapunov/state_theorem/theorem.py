@@ -1,7 +1,5 @@
 """A theorem for all parameters, from its certificate and with no search: :func:`theorem_of`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 

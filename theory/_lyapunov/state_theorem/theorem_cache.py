@@ -4,8 +4,6 @@ What is kept of a theorem is its certificate.  Whoever reads it lets the checker
 is now.  The texts that only the search can give, such as its remarks and the written proof, are kept beside it.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -10,8 +10,6 @@ proof.
 values at which a checked rate is far better than the theorem (``../find_theorem/order_gaps.py``).
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping
 from fractions import Fraction

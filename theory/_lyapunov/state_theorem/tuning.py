@@ -8,8 +8,6 @@ reach every eps.
 eps.  It puts these values, and 1, into the terms of the complexity.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple

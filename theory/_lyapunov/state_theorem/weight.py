@@ -11,8 +11,6 @@ Such a weight appears in the proof for a step of a fixed length, as that of norm
 values of r, and ``without_weight`` puts them into the bound.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from fractions import Fraction

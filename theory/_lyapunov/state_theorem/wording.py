@@ -3,8 +3,6 @@
 Everything follows from what the checker accepted.  The table of assumptions has the sentences.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Mapping

@@ -3,8 +3,6 @@
 A file is called ``METHOD.KIND.json``, or ``METHOD.VARIANT.KIND.json``.  ``website/complexities.py`` writes them.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

@@ -4,8 +4,6 @@ The second moments on two halves of the workers follow a linear map.  It is far 
 so there are fewer shapes, and the noise shares its block of coordinates with the heterogeneity.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from functools import cached_property, partial, reduce

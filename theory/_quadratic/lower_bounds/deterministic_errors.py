@@ -10,8 +10,6 @@ sums their errors from the state before them, and the sum w of the errors that t
 a unit of start, noise and heterogeneity are multiplied by the *budgets*, the amounts of each that the class allows.
 """
 
-from __future__ import annotations
-
 import math
 from functools import cached_property, partial, reduce
 from typing import NamedTuple, NoReturn

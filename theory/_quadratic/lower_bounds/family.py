@@ -12,8 +12,6 @@ On each member, a worker's vector is known from two numbers: its mean, and its d
 In both, a gradient is ``[[m, b], [b, h]] (mean, deviation) + (0, zeta)``, and the eigenvalues are the curvatures.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -6,8 +6,6 @@ search.  A ``Stretch`` stands for some steps in a row, on all shapes and step si
 one, so ``recursion.doubled`` takes k equal ones in at most 2 log2(k) joins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Protocol

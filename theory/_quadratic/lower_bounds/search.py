@@ -9,8 +9,6 @@ does that on ever finer grids of the *place* ``log2(gamma L)``.  ``Forced.steps`
 perturbed (*shaken*) matrices, and refuses if rounding errors would decide the answer.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, replace

@@ -6,8 +6,6 @@ Workers that stay apart scatter much further than their mean does, so this term 
 The variances are those of the long run, and of the noise at x*.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from functools import cache, reduce

@@ -4,8 +4,6 @@ The two numbers are measured on Gaussian vectors.  Those of random-k hold for ev
 linear in their mean, so for them this is an approximation.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

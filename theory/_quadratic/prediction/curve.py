@@ -12,8 +12,6 @@ raised.  If free(t) comes from the start and the first source, and k(j) is the e
 diverges.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

@@ -10,8 +10,6 @@ state, as a compressor's error does.  *Responses* are the errors over time that 
 ``log2(gamma * largest curvature)``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace

@@ -4,8 +4,6 @@ Worker i's gradient has the further term ``(H_i - H) y_i``, which couples the mo
 moves the point at which the run settles.  So y_i is replaced by its long-run mean, and the term joins the offsets.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

@@ -4,8 +4,6 @@ k steps of the Lanczos method from a vector v give a Gauss quadrature: k curvatu
 first 2k moments as the squares of v on the eigenvectors of H.  It finds steep directions first, and flat ones last.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

@@ -12,8 +12,6 @@ A *mode* is an eigenvector of the mean Hessian.  The step is read at once on sev
 ``StepOnModel`` carries out the step on forms.  ``branches`` makes one for each outcome of the shared coins.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cached_property

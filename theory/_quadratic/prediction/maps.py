@@ -11,8 +11,6 @@ for one outcome of its shared coins.  ``Layout`` turns it into a matrix.  ``Bloc
 (with them) makes a ``Map`` of that, and ``Map.then`` and ``Map.times`` compose maps.
 """
 
-from __future__ import annotations
-
 import abc
 from dataclasses import dataclass
 from functools import cached_property

@@ -8,8 +8,6 @@ A forecast needs only how a few things are spread over the curvatures.
    directly.  The rest is found by Lanczos quadrature, and is put on further modes with a grid of curvatures.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import NamedTuple

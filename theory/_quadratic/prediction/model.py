@@ -4,8 +4,6 @@ Worker i's gradient at ``x* + y`` is ``u_i + H_i y`` plus noise.  A mode is an e
 In a large problem, one mode stands for many eigenvectors with about the same eigenvalue.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 

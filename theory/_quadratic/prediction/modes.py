@@ -5,8 +5,6 @@ eigenvalues of the mixing matrix.  These parts are the *blocks*; the mean is the
 *nodes* are read, and the others are interpolated.  So most arrays have the shape (nodes, blocks).
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 import numpy as np

@@ -6,8 +6,6 @@ so ``_factor`` writes them as sums of a few outer products.  Each such vector, o
 *lane* of a compiled recurrence, whose *tape* keeps the earlier values.
 """
 
-from __future__ import annotations
-
 import itertools
 
 import numpy as np

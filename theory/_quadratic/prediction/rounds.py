@@ -1,7 +1,5 @@
 """How the steps of a method repeat: a few early ones, and then the same round for ever."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from functools import partial

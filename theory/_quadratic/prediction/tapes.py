@@ -5,8 +5,6 @@ holds their latest values.  Each round computes ``new[target] = sum of weight * 
 that target.  *Lanes* are independent copies of the recurrence, each with its own weights.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from verify_rates.solvers._kernels.kernel_cache import kept

@@ -1,7 +1,5 @@
 """Matrices of python-flint's balls.  Their arithmetic is done on integers, so it is the same on every machine."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from fractions import Fraction

@@ -19,8 +19,6 @@ there are few.  Doubles only choose lengths of steps, and are rounded to few bit
 is seen in the result.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field

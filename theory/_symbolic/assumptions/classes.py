@@ -5,8 +5,6 @@ Certificates need one more line, in the tables of ``proofs_check/checker.py``:
 the checker shares no code with the rest, on purpose.
 """
 
-from __future__ import annotations
-
 import enum
 from dataclasses import dataclass, field, replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """Constants that a theorem leaves open: their ranges, and the letters that stand for them in a setting."""
 
-from __future__ import annotations
-
 import enum
 
 

@@ -1,7 +1,5 @@
 """Check what a caller says about gossip: a matrix, a topology, or a range of eigenvalues."""
 
-from __future__ import annotations
-
 from fractions import Fraction
 from typing import Any
 

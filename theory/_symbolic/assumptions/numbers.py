@@ -1,7 +1,5 @@
 """The constants of a question as text and in LaTeX.  They are never rounded, since that would change the class."""
 
-from __future__ import annotations
-
 from decimal import Context, Decimal
 from fractions import Fraction
 

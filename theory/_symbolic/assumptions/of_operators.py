@@ -5,8 +5,6 @@ known only by the inequalities that it declares, which are tested but not proved
 with v for the argument, u for the result and a prime for a second call, and the bound is marked as conditional on them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 

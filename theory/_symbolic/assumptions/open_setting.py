@@ -4,8 +4,6 @@ Every constant of the table is taken from that problem.  An entry that no row of
 theorem cannot be printed without one of its assumptions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from typing import cast

@@ -1,7 +1,5 @@
 """The plain data that an answer keeps of its question, read by name."""
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Mapping
 from dataclasses import dataclass

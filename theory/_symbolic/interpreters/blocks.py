@@ -9,8 +9,6 @@ In the block of a draw of the workers, means have the weight 1/n and deviations 
 seen only its own worker's part of that draw has one column for both.  A communicated one has two columns.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from fractions import Fraction

@@ -10,8 +10,6 @@ gives the class's inequalities for any two points, and ``in_hull`` tells whether
 others.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterator
 from fractions import Fraction

@@ -5,8 +5,6 @@ shared draw (a sample, a coin, the server's compressor) is made once.  An unknow
 define it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field

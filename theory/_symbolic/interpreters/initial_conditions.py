@@ -1,7 +1,5 @@
 """What is known of the start: initial conditions and equalities."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple, TypeGuard

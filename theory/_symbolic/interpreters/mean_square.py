@@ -5,8 +5,6 @@ compressor, a sample, a coin) has the mean 0 whatever the other draws are.  This
 unknown; the Gram blocks (:mod:`~verify_rates.theory._symbolic.interpreters.blocks`) turn that record into independence.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Hashable, Sequence

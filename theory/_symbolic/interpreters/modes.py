@@ -6,8 +6,6 @@ eigenvalue of A to one frequency f of a circulant matrix W.  Worker i sees that 
 eigenvalues give an instance for every ``n >= 2 K``.  A second program with these eigenvalues needs no relaxation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction

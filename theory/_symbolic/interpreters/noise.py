@@ -6,8 +6,6 @@ products with settled ones never occur.  Their squares carry the weights 1/n and
 L along the random directions, so some instance reaches ``E f(x + z) = f(x) + L/2 E||z||^2``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@
 inequalities, for every call and every pair of calls.  They are only necessary, so the value is an upper bound.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field

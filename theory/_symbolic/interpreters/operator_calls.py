@@ -8,8 +8,6 @@ result, and any helper vectors.  ``OperatorCalls.result`` asks the *world*, whic
 An inequality holds for every worker and outcome, and so it holds in the mean and in expectation.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence

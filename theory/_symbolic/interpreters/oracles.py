@@ -10,8 +10,6 @@ images under a linear map.  A vector is a mean over the workers plus a deviation
 ``plain`` stays true while a run on a quadratic in one dimension satisfies all conditions.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field

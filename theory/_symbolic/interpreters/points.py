@@ -1,7 +1,5 @@
 """The records of a run on symbols: points, searches and compressed messages."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Worker i takes part if b_i is 1.  Then ``b_i v_i = p v_i + (Z v)_i``.  For every
 ``Z^2 = p(1 - p) + (1 - 2p) Z``.  Among m of n workers, two have the covariance ``-p(1 - p)/(n - 1)``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from fractions import Fraction
 from typing import NamedTuple

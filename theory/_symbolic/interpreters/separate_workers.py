@@ -7,8 +7,6 @@ sum, so ``mean`` is a plain average and ``gossip`` a product with the matrix W.
 The program is n times larger.  In return it gives the worst case of one given mixing matrix.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable
 from dataclasses import dataclass, field, replace
 

@@ -7,8 +7,6 @@ The *world* answers the step's operations: with unknown vectors, with exact coor
 such as the last or the best.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from collections.abc import Callable, Iterator, Sequence

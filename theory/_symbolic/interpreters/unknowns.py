@@ -10,8 +10,6 @@ values.
 vector is 0.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Callable, Hashable

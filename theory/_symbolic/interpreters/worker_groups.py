@@ -4,8 +4,6 @@ Inside a group every vector is a mean plus a deviation.  Groups interact only th
 n_j/n.  So the size of the program does not depend on the numbers of workers.  A group of one worker has no deviations.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

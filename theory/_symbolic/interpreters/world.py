@@ -13,8 +13,6 @@ Gradients and proximal steps are inherited from ``oracles.py``.  ``start`` or ``
 value is only an upper bound, if it is.  A *plain* run is one on a quadratic in one dimension.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable
 from dataclasses import dataclass, field
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """Which world reads a step under given assumptions."""
 
-from __future__ import annotations
-
 from verify_rates.theory._symbolic.assumptions.setting import Matrix, Setting
 from verify_rates.theory._symbolic.interpreters.mean_square import MeanSquareWorld
 from verify_rates.theory._symbolic.interpreters.modes import ModesWorld

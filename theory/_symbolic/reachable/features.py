@@ -12,8 +12,6 @@ Features use only the operations of a step, such as ``grad``, so every *world* t
 types name the unknown vectors and scalars of a worst case; on a run they are arrays and numbers.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field, replace

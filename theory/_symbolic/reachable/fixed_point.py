@@ -9,8 +9,6 @@ fields, the distances of the asked points to x*, the changes of the gradients, a
 then written as a combination of x* and of gradients there.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fractions import Fraction
 from typing import NamedTuple

@@ -5,8 +5,6 @@ space of means and one of deviations.  The spaces first grow until they hold the
 shrink while one more round maps them into smaller ones.  A relation that gradient noise breaks does not count.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Hashable
 from dataclasses import replace

@@ -3,8 +3,6 @@
 The state of a splitting method is often no point of any function.  Its Lyapunov function needs these points instead.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable
 from typing import NamedTuple

@@ -9,8 +9,6 @@ workers, and one for the deviations from them.
 ``Reach.start`` makes an arbitrary state inside them, of unknown vectors.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from fractions import Fraction

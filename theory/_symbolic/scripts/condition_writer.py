@@ -9,8 +9,6 @@ solves ``a x + sum_j w_j grad f_j(x) = v`` with free gradients.  ``line_search``
 gradient is orthogonal to the move and to the given directions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 

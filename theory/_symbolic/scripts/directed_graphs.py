@@ -9,8 +9,6 @@ and V s = (v - 1) s of a shared vector.  ``_checker/steps/directed_graphs.py`` d
 with the same numbers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from fractions import Fraction
 from typing import NamedTuple, cast

@@ -10,8 +10,6 @@ negative semidefinite, and its multiplier in a proof is a semidefinite matrix.  
 ``MatrixFacts.entry`` is one product.  ``of_latest`` gives the entries and the equations that a new call adds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from typing import NamedTuple

@@ -12,8 +12,6 @@ If the matrices change from step to step, their product over a round need only s
 on, and ``end_round`` states its contraction.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 

@@ -12,8 +12,6 @@ Some operations in a row are known better as one operator than one by one.  ``op
 times a number in [0, 1].
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from fractions import Fraction
 

@@ -10,8 +10,6 @@ begins with the first rounds.  It then runs a round from any state of the spans 
 directions (``_widened``), until none appears.
 """
 
-from __future__ import annotations
-
 import abc
 from collections.abc import Iterable, Sequence
 from functools import cached_property

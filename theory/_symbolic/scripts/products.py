@@ -9,8 +9,6 @@ multiple of a constant of the problem, its ``Letter``.  For example, ``E mean_i 
 ``Condition(name, square(noise), Letter.SIGMA2)``.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 from collections import defaultdict

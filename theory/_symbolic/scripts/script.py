@@ -12,8 +12,6 @@ The method's step function is run once on a ``Writer``, which records the calls,
 a certificate states them.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Callable, Iterable, Sequence
 from fractions import Fraction

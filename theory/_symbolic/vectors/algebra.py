@@ -7,8 +7,6 @@ computed in two ways.
 Other folders take all exact arithmetic from here, also that of numbers and of sparse rows.
 """
 
-from __future__ import annotations
-
 import numbers
 from collections.abc import Hashable
 from fractions import Fraction

@@ -1,7 +1,5 @@
 """Exact linear algebra on sparse rows.  A row is a dictionary from columns to fractions, without zeros."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from fractions import Fraction
 

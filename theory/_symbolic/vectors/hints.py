@@ -1,7 +1,5 @@
 """Advice in answers.  It names Python's arguments; the commands turn them into their options."""
 
-from __future__ import annotations
-
 import enum
 
 

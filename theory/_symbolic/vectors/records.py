@@ -1,7 +1,5 @@
 """The types of what a user defines: states, hyper-parameters, measures and steps."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 

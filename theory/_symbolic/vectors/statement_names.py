@@ -1,7 +1,5 @@
 """A name in a statement that still knows what it names."""
 
-from __future__ import annotations
-
 from verify_rates.solvers._method_snapshot import Kept
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method

@@ -9,8 +9,6 @@ To add a collective, decorate a function with :func:`algorithm`.  ``transfers`` 
 wrong collective is refused before it is timed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from fractions import Fraction

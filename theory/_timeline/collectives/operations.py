@@ -1,7 +1,5 @@
 """What a collective must achieve.  A new operation is one entry of ``GOALS``."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from fractions import Fraction
 from typing import NamedTuple

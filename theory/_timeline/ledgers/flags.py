@@ -8,8 +8,6 @@ If only gradients are saved, by flags that are known before the run, ``foreseen_
 The table of who takes part then also knows who arrives first.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping

@@ -4,8 +4,6 @@
 messages and not bits, so one serves every network and every size of the timed model.  ``ledger_clock.py`` times it.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable, Iterable, Sequence

@@ -7,8 +7,6 @@ If a table says who takes part, the runs have followed it, and its rounds are pl
 left of each update.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from functools import cached_property
 

@@ -5,8 +5,6 @@ and its latency (``late``).  ``Question.play`` simulates them.  ``Question.close
 latency and in ``T_tx = size/bandwidth``, if all links and all messages are alike.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from fractions import Fraction
 from typing import Any, NamedTuple, cast

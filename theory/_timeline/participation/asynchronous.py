@@ -10,8 +10,6 @@ transfer on its worker's own link, or with ``dedicated_servers`` an upload and a
 K = n, a round takes exactly as long as a synchronous one.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace

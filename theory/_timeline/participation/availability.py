@@ -1,7 +1,5 @@
 """When the workers can be invited: by a coin in each round, in bursts, or as a recording says."""
 
-from __future__ import annotations
-
 import math
 import re
 import zlib

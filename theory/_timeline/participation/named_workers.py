@@ -1,7 +1,5 @@
 """Match the options of a network and the graph with the data's clients, and with each other, by the workers' names."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The options of a network that say who takes part in a round."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from contextlib import suppress

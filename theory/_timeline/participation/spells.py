@@ -1,7 +1,5 @@
 """The spells in which each client is on, and the published forms of them that are no tables."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import cast
 

@@ -10,8 +10,6 @@ The writer uses only the part of the format that all viewers show:
 4. Processes and threads have distinct positive numbers, because 0 is a machine's idle task. Metadata gives their names.
 """
 
-from __future__ import annotations
-
 import gzip
 import json
 import math

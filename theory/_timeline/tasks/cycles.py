@@ -10,8 +10,6 @@ changes it while that gains.  The best cycle shows that r is attained.  Potentia
 ``time - r tokens + p(v) <= p(u)`` on the edges of all cycles show that none is slower.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """The flags and coins under which a worker needs each result of a step, and how often it needs a full gradient."""
 
-from __future__ import annotations
-
 import math
 from fractions import Fraction
 from typing import NamedTuple

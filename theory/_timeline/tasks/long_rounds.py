@@ -6,8 +6,6 @@ must confirm that.  ``ShortRound.stretched`` then lets the middle gradient of a 
 left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import groupby
 from typing import NamedTuple

@@ -6,8 +6,6 @@ these.  ``Load.bits`` turns it into bits, given the sizes of one message and of 
 ``message_bits`` gives the size of a compressor's message in a number format.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from fractions import Fraction
 from typing import NamedTuple

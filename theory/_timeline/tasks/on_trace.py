@@ -8,8 +8,6 @@ The program is usually one round, which repeats.  If coins or a warm-up make the
 one by one.  The coins are then spread evenly: one with the probability p shows heads once in 1/p tosses.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field

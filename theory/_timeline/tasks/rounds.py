@@ -6,8 +6,6 @@ each stream for which the vector waits.  So each task knows which tasks it follo
 ``periodic_tasks`` runs round after round, until two in a row have the same tasks and leave the same state.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field, replace

@@ -6,8 +6,6 @@ as events.  ``seconds_per_round`` goes on until all these moments ("clocks") rep
 the tasks, so it can check the time that the cycles of that graph give.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field

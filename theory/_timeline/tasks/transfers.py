@@ -8,8 +8,6 @@ transfers that know which earlier ones they wait for.  ``play`` times them first
 them share the sides.  ``critical`` finds the chain of waits that ends last.
 """
 
-from __future__ import annotations
-
 import heapq
 import math
 from collections import defaultdict

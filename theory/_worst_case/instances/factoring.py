@@ -7,8 +7,6 @@ A ``_Frame`` joins their factors.  ``record`` writes the start, and every point,
 these coordinates, as an ``Instance``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Any, NamedTuple

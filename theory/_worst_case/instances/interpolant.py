@@ -11,8 +11,6 @@ Theorem 4).  Nonconvex smooth functions have mu = -L.
 Without a bound on curvature it is the largest of the affine minorants.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 

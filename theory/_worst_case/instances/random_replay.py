@@ -5,8 +5,6 @@ replay checks that every draw is new and has the mean 0, that nothing foresees a
 it is communicated, and that one function explains the points of all outcomes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple, SupportsFloat
 

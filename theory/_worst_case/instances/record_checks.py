@@ -12,8 +12,6 @@ After the replay, ``check_initial`` checks the start, and ``check_maps`` the lin
 to one group, and differ only by a symmetry.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple

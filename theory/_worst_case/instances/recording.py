@@ -1,7 +1,5 @@
 """The data of a worst-case instance, which a replay reads."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

@@ -9,8 +9,6 @@ The caller enumerates chance: ``choices`` lists the samples of workers, ``script
 fall, and ``tosses`` notes how they fell, with the probabilities.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Mapping, Sequence
 from functools import cached_property

@@ -9,8 +9,6 @@ gossip, each eigenvalue of the mixing matrix (a *mode*) has its own coordinates 
 replay build on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 

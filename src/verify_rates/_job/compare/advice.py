@@ -3,8 +3,6 @@
 They need the winner's ``Entrant``, which a stored comparison lacks.  So they are written once, and stored as text.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterator, Sequence

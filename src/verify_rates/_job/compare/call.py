@@ -8,8 +8,6 @@
 - The studies join into a ``Comparison``, which words the answer (``answer/``).
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import os

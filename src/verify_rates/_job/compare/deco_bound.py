@@ -8,8 +8,6 @@ The course must last for the proved steps, and these depend on its extremes.  So
 agree.  If that takes too long, the extremes are those of all that the rule can ever choose on this trace.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The delay and the compression ratio that DeCo's rule would choose on the network of a map."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from verify_rates._job.compare.trace_comparison import check_trace_options

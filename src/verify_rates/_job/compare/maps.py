@@ -8,8 +8,6 @@ hyper-parameters.  These are tuned as in any comparison, and then joined into on
 gets a layer too, since all gains are taken over it, and so does each rival.  Their cells differ only in the network.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, replace

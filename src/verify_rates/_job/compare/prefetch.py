@@ -6,8 +6,6 @@ An ``Entrant`` is one method on one problem, and its ``plan`` has the options of
 one process.  Without these jobs, that process would also prove after its runs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

@@ -7,8 +7,6 @@ goes on.  An ``Entrant`` is one method on one problem, and gets a ``Study`` of s
 ``meanwhile`` prints a line beside the progress bar.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

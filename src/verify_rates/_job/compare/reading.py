@@ -5,8 +5,6 @@ is asked of SGD, which stands for every method.  ``compare`` itself reads only w
 method's values, the compression ratio and the batches of a gradient.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress

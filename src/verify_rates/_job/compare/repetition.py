@@ -1,7 +1,5 @@
 """Give each measured time of a comparison the ``vr.Experiment`` whose runs repeat it."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from functools import partial

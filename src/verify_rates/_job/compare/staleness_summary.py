@@ -8,8 +8,6 @@ The result, ``Arrived``, lets the answer warn that a fast method may solve anoth
 number of updates in a round, and an update's age counts the rounds since its worker read the model.
 """
 
-from __future__ import annotations
-
 import math
 from typing import cast
 

@@ -6,8 +6,6 @@ bound promises.  The result is a ``Study`` for each range of networks, with a ``
 (errors) for each network.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from dataclasses import replace

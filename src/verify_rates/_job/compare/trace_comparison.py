@@ -9,8 +9,6 @@ That rule picks the delay tau and the compression ratio delta from the bandwidth
 follows it has a ``control``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

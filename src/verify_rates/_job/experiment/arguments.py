@@ -1,7 +1,5 @@
 """Read a question to ``guarantee`` that is written as for ``compare``: with methods, and the rest by name."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Mapping
 

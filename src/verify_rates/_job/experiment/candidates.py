@@ -1,7 +1,5 @@
 """In ``compare`` a list has candidates for the tuning, but in an experiment it is a schedule.  Tell the two apart."""
 
-from __future__ import annotations
-
 from verify_rates._job.experiment.record import Experiment
 from verify_rates.errors import UsageError
 

@@ -1,7 +1,5 @@
 """What a number of steps costs: in communication rounds, bits, seconds, and passes over the data."""
 
-from __future__ import annotations
-
 import math
 from copy import copy
 from dataclasses import replace

@@ -8,8 +8,6 @@ clearly above it again.
 Where the records lie too far apart to tell, the first part of the runs is repeated with denser ones.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

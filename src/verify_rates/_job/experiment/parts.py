@@ -1,7 +1,5 @@
 """The method, the problem, the compressor and the graph of an experiment: how they are held and compared."""
 
-from __future__ import annotations
-
 import dataclasses
 import re
 from collections.abc import Mapping

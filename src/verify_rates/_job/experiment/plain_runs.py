@@ -1,7 +1,5 @@
 """Runs as plain data, with their seconds, their network and their warnings."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from verify_rates._support.lazy_imports import later

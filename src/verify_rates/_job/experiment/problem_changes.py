@@ -1,7 +1,5 @@
 """Make an experiment's problem, and make it again with other options.  What a change does not name stays."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -4,8 +4,6 @@ An ``Experiment`` is its public face, and keeps what the user has typed.  The qu
 words, and tells the user's values from those that the tool has chosen or may still choose.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial

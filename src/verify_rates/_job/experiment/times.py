@@ -1,7 +1,5 @@
 """The steps and seconds in which runs reach a target.  They count whole rounds, since no run can end within one."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Mapping

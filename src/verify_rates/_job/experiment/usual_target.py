@@ -1,7 +1,5 @@
 """The target of a race for which the user has given none.  It depends on the task alone, and on no method."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Read the values that ``over`` gives one quantity, and give each a label such as "tau=4" or "network=WAN"."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Collection, Mapping, Sequence

@@ -10,8 +10,6 @@ The minibatches of a convex loss lie in a second class too, which has the varian
 A convex loss without L lies in the class of bounded subgradients, if it declares G2.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

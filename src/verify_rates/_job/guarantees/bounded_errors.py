@@ -1,7 +1,5 @@
 """Read from runs the very quantity that a rate bounds, and say how accurately they measure it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import replace

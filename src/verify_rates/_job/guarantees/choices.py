@@ -5,8 +5,6 @@ Unless they test a claim or a user's constants, the runs keep the budget of ``ru
 as a test of their bound needs.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Sized

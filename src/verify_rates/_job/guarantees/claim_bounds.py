@@ -7,8 +7,6 @@ initial quantity, such as the first squared distance.  A claim that sets ``gamma
 run's step size.
 """
 
-from __future__ import annotations
-
 import bisect
 import math
 from collections.abc import Callable, Iterable

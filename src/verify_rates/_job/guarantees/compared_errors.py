@@ -3,8 +3,6 @@
 An accuracy is timed beside the bounds, which are about the training objective.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import cast

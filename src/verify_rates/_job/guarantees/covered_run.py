@@ -3,8 +3,6 @@
 A tuned learning rate is often a hundred times as large.  The covered run is then long, so its work is limited.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Sequence

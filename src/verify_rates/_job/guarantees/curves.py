@@ -8,8 +8,6 @@ On least squares, ``_with_expectation`` adds the exact expected error.  If a fig
 bound, ``run_covered`` repeats the runs at a learning rate that has one.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress

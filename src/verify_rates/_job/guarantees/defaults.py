@@ -1,7 +1,5 @@
 """Tell a user if the defaults switch a method's idea off, as H = 1 and beta = 0 turn SlowMo into plain SGD."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -5,8 +5,6 @@ under it.  The tables and figures of the tuned runs then take the task, the cost
 All else gets the whole answer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property

@@ -1,7 +1,5 @@
 """What ``vr.guarantee`` has found, for one setting and for several.  Outputs read these data, not the reverse."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, fields, replace

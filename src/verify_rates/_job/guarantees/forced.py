@@ -4,8 +4,6 @@ A bound holds for every problem with the task's constants.  So no proof from the
 than one explicit function of the class needs.  The band of ``compare`` and ``explain()`` both take that time from here.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Join the findings of several runs into a sweep, in which each setting has its network and its pending tuning."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -4,8 +4,6 @@ The minibatches of a convex loss lie in two classes.  The one with expected smoo
 the lower floor.  The other may cover a larger learning rate, or fall faster at first.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import replace

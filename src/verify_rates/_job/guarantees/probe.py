@@ -4,8 +4,6 @@ Where the bound on the mean gives the verdict and the time, no table shows the l
 longer than all other proofs together.  If only its time is asked for, one solve mostly shows that it has none.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Callable

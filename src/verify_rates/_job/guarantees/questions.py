@@ -3,8 +3,6 @@
 Each gets the public function and the further arguments of the call, which may change the experiment's values.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import logging
 from collections.abc import Callable, Iterator

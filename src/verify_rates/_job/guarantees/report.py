@@ -1,7 +1,5 @@
 """Sentences on one guarantee: its task, its caveats and its theorems."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Sequence
 

@@ -6,8 +6,6 @@ runs must also fit ``within_budget``, unless they could then test nothing and ``
 end at ``longest_tuned_run``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Prove a rate for the class of problems that a run lies in: at its own learning rate, or at one that is searched."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress

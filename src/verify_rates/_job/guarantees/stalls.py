@@ -3,8 +3,6 @@
 The proof stands in that file.  Nothing is said unless a run at the setting's own values agrees with it.
 """
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The tuned, simulated, predicted, proved and claimed times of a guarantee.  Their steps serve every network."""
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Callable, Mapping

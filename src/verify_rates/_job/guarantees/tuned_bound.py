@@ -8,8 +8,6 @@ quadratics nor one solve rule out that it is faster.  If they do so beside the w
 ``_descend`` goes down the round values 5, 2, 1, 0.5, ...  The limits on its work are counted, and not timed.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import math

@@ -5,8 +5,6 @@ bound by chance.  So these runs only choose one step, and fresh seeds test it wi
 for any tails, and it is a supermartingale, so we may stop at any look.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterable
 from dataclasses import dataclass

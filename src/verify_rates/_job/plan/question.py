@@ -1,7 +1,5 @@
 """Read the question of a plan without a method, give the advice for its network, and prepare its race."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ from 1 ms to 1 s with the same bandwidth, and every method is timed on each.  Th
 fraction k/d of the entries that a sparsifier keeps.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

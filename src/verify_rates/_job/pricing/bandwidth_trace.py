@@ -8,8 +8,6 @@ other values, the bandwidths are scaled to that mean, and that latency replaces 
 each of the ``starts``, and the answer prints ``in_words`` and the ``remarks``.
 """
 
-from __future__ import annotations
-
 import hashlib
 import math
 import os

@@ -13,8 +13,6 @@ latency and bandwidth.  A ``Choice`` has the tuned settings, such as H, the batc
 that is sent.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

@@ -6,8 +6,6 @@ dimension and a delta, and ``for_time_line`` the one whose messages the network 
 constant with which a theorem covers it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

@@ -1,7 +1,5 @@
 """A network, read once.  The clock of ``guarantee`` and the tuner of ``compare`` both get their prices from it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field, replace

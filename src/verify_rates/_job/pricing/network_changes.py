@@ -4,8 +4,6 @@ A trace and a bandwidth describe the same link, and beside each other the bandwi
 names one of them does not inherit the other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import cast
 

@@ -4,8 +4,6 @@ Uniform arrivals would be another task: slow workers would deliver their data as
 decides who arrives, and one that the arrivals cannot follow is refused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from verify_rates._job.pricing.network import rule_of

@@ -3,8 +3,6 @@
 A run may stand for that of a larger model.  Its messages then keep the same share of that model's entries.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -8,8 +8,6 @@ A search skips choices by two rules, which ``least_ratio`` states.  More local s
 compression need no fewer steps.  And B times the batch saves at most the factor B, unless it makes the gradient exact.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple

@@ -4,8 +4,6 @@ A comparison turns steps into seconds with them.  The compute time "10ms" makes 
 "40ms"]`` makes the third one slow, and "lognormal(mean=10ms, sigma=1)" makes random stragglers.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterable, Mapping

@@ -12,8 +12,6 @@ settings.  The time line breaks its steps into tasks, each a computation or a tr
 their sizes, and a ``Program`` is the list of tasks that is played along the trace.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 from fractions import Fraction

@@ -4,8 +4,6 @@ The arguments of a comparison come from Python or from the command line.  These 
 0.9]`` and the text "0,0.9" give the same numbers.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterable, Iterator, MappingView
 from typing import cast

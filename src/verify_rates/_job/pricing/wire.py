@@ -1,7 +1,5 @@
 """A model size that names 8 bits, such as 7B:int8.  Runs that pay for so few bits must also round to them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from verify_rates._job.pricing.network import Network

@@ -1,7 +1,5 @@
 """Choose what the axes of a sweep's figures show."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Hold the best setting of each race against the baselines, which the user has not asked for."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

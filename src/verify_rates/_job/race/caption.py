@@ -4,8 +4,6 @@ Each says in about two sentences what is shown, and then the set-up: the rules o
 the network and the caveats.  A picture has only the first part, with the warnings.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

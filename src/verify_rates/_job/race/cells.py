@@ -1,7 +1,5 @@
 """The numbers that the tables and the figures of a sweep show: a block for each cost, with a cell for each setting."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple

@@ -4,8 +4,6 @@ DGC with a momentum of 0 is plain error feedback, and FedAvg with a server rate 
 rests on such a value names it, even where an output is too short to list all values.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from verify_rates._job.experiment.caveats import Caveat, Kind

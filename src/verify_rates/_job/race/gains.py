@@ -6,8 +6,6 @@ counts only if the better side has all leaders of that race.  A method that igno
 The winner is also held against the runner-up among all values, so that a large gain hides no close rival.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet

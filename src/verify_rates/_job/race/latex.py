@@ -1,7 +1,5 @@
 """The table of a sweep for a paper: a line for each rival, under grouped heads for the tasks, networks and costs."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Sequence

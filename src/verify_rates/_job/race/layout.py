@@ -5,8 +5,6 @@ the rows and places the columns.  In a figure, rivals get colours and line style
 also has the names of all values, with the user's labels, and the numbers of ``cells``.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass

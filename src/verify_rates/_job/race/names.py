@@ -1,7 +1,5 @@
 """Name the settings of a sweep as a paper does, for its legends, tables and captions."""
 
-from __future__ import annotations
-
 import math
 import statistics
 from collections.abc import Callable, Collection, Mapping, Sequence

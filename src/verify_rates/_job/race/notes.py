@@ -3,8 +3,6 @@
 A note stays if it can change the order of the settings.  So a new kind of caveat stays, with its advice.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

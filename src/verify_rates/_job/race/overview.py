@@ -4,8 +4,6 @@ Rivals are its rows, and networks, graphs or tasks its columns.  Two varied quan
 chosen values and the predicted and proved costs stand beside the runs if there is one column, and otherwise under them.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Where a setting lies in a race: the values of the varied quantities, and which of them tell its rivals apart."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

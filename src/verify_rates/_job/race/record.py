@@ -3,8 +3,6 @@
 Whoever makes a race gives what it knows, since all but a few fields have defaults.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -3,8 +3,6 @@
 Remarks that differ only in their numbers count as one, in which each number becomes a range.
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The numbers of a race, with a row for each setting."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

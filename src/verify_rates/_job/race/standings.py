@@ -6,8 +6,6 @@ the rules of ``compare``.  Last values are ranked by a test of their differences
 a loss or an accuracy.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Sequence
 from enum import StrEnum

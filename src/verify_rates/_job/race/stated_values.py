@@ -1,7 +1,5 @@
 """A caption's sentences on the values of each method, with which a reader can repeat its runs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The tables of a sweep's details.  Each learning rate stands before the costs that it gives."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

@@ -3,8 +3,6 @@
 It has a headline, the verdict on the bounds, one table, and each warning that could change them.
 """
 
-from __future__ import annotations
-
 import html
 import math
 from collections.abc import Iterable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Say in one headline whose tuned runs win where and what they gain, and for the details whether the proofs agree."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial

@@ -1,7 +1,5 @@
 """Give an entrant the cache of its runs, whose stamp identifies the method's code."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from verify_rates._job.tuning.question.entries import Entry

@@ -5,8 +5,6 @@ the declared values and the grid, and prices each run by its own ledger.  Its ru
 the networks share them.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from functools import cache

@@ -1,7 +1,5 @@
 """The one caller of the quadratic model, for the tuner's start and for runs at a given learning rate."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import cast
 

@@ -4,8 +4,6 @@ A ``Link`` is one network.  A ``Choice`` has the settings beside the step size, 
 ``SearchSpace`` all choices on one network.  A ``Tuned`` is the run of one choice at its best step size.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 

@@ -1,7 +1,5 @@
 """Tunings that are made when somebody first reads them, so that a test of a verdict never waits for one."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Mapping

@@ -5,8 +5,6 @@ overlap; then the first place is undecided.  That is a cautious test, since a se
 about 10 %, which no interval shows.
 """
 
-from __future__ import annotations
-
 import math
 import statistics
 from collections.abc import Sequence

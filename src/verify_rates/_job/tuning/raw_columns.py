@@ -4,8 +4,6 @@ The steps to a target grow with the condition number L/mu, and a single column i
 Standardising changes the task, so the user must ask for it.  The data's own warning has already told them how.
 """
 
-from __future__ import annotations
-
 import logging
 import math
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The tuned runs of one experiment: what is asked, and what is found."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace

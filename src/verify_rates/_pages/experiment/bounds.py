@@ -1,7 +1,5 @@
 """The bounds that stand beside the runs of an experiment, and what the page says about them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The calls of ``vr.compare`` that an experiment consists of."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping, Sequence
 

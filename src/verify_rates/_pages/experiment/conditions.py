@@ -1,7 +1,5 @@
 """The target and the network of each time in a table.  Methods may differ in them, as in their collectives."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

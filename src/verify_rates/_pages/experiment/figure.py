@@ -1,7 +1,5 @@
 """The figure of an experiment: one panel for each race, and then the runs under their bounds."""
 
-from __future__ import annotations
-
 import itertools
 import math
 import textwrap

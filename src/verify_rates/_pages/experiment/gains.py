@@ -1,7 +1,5 @@
 """The times of a race, and the gains that follow from them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

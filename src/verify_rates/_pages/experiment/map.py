@@ -1,7 +1,5 @@
 """The map on a paper's page: its text, and its figure with the paper's own choice marked."""
 
-from __future__ import annotations
-
 import math
 from pathlib import Path
 

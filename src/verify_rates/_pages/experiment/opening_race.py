@@ -1,7 +1,5 @@
 """The one rule that decides which race opens a paper's page.  It looks at no result."""
 
-from __future__ import annotations
-
 from verify_rates.errors import UsageError
 from verify_rates.theory._experiment import PaperExperiment, Race
 

@@ -1,7 +1,5 @@
 """The experiment as a part of its paper's page, in Markdown."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

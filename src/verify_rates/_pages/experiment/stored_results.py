@@ -1,7 +1,5 @@
 """The results of the experiments, so that a page needs no run.  ``make comparisons`` writes them."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass

@@ -1,7 +1,5 @@
 """The ticks of a logarithmic axis.  A short one has plain numbers, such as 20 and 30."""
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The costs of rivals that have no order, such as methods: a bar for each, with its predicted and its proved cost."""
 
-from __future__ import annotations
-
 import math
 import textwrap
 from collections.abc import Sequence

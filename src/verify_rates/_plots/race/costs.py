@@ -1,7 +1,5 @@
 """The costs to the target, or the last values, against a varied quantity."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from typing import cast

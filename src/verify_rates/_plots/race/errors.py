@@ -1,7 +1,5 @@
 """The figure that papers print: errors against a cost.  Rivals share a panel; each task and measure has one."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The figure of ``Guarantees.plot_errors``.  It repeats the tuned runs with more records."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from functools import partial

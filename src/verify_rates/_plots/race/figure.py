@@ -1,7 +1,5 @@
 """Choose the figure of a race's costs by its axes: a map, bars or lines."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from matplotlib.figure import Figure

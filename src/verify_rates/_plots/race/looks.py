@@ -1,7 +1,5 @@
 """The colour, the line style and the marker of each curve of a sweep, and their one legend."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Collection, Sequence
 from pathlib import Path

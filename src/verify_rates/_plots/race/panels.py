@@ -1,7 +1,5 @@
 """The grid of panels of a sweep's figure: their places, their shared axes, and the titles at their margins."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The figures of ``Guarantees.plot``: the untuned runs under their bounds, the costs, and the map."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path

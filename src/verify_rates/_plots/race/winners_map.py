@@ -1,7 +1,5 @@
 """The map of a sweep: who is first for each pair of values of two varied quantities, in the runs and in the proofs."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import cast

@@ -9,8 +9,6 @@ There each of several sizes has its own tag and receives, and a message is split
 Every frame costs time in Python.  So on Linux a long message is announced, and then follows in a few long frames.
 """
 
-from __future__ import annotations
-
 import os
 import queue
 import struct

@@ -1,7 +1,5 @@
 """Sums and gathers over the ranks.  A call starts its exchange, and returns a function that waits for the result."""
 
-from __future__ import annotations
-
 import json
 import math
 import time

@@ -1,7 +1,5 @@
 """The optimiser's own gloo group.  The user's collectives may run in theirs while our messages are under way."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from contextlib import suppress

@@ -7,8 +7,6 @@ A rank sends heartbeats while it steps or waits.  So the rank that is silent is 
 that waits for it.  Silence counts only while this rank waits, so a common pause is no fault.
 """
 
-from __future__ import annotations
-
 import atexit
 import enum
 import os

@@ -4,8 +4,6 @@ An entry is rounded up or down at random, so that it is right on average.  Zeros
 NumPy makes the temporary arrays, since PyTorch's aligned ones fragment the heap by as much as a whole vector.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

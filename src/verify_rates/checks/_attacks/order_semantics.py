@@ -8,8 +8,6 @@ parameters.  ``large_n`` is a further condition that skips the early steps.
 Since the reading only adds conditions, a run that refutes it refutes the claim with an absolute constant too.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -7,8 +7,6 @@ runs: the range of each parameter, the terms of the bound and the limits on the 
 it has not tried.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 

@@ -3,8 +3,6 @@
 An order such as O(1/N) hides 1/gamma in its constant.  So its search keeps the step size near the longest one allowed.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -8,8 +8,6 @@ A worst case is the largest error over a whole class of functions after a few st
 (performance estimation).  One above the bound refutes the claim.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

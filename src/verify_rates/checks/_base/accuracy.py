@@ -1,7 +1,5 @@
 """How accurately a run measures a value, and what rounding does to a bound."""
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import math

@@ -1,7 +1,5 @@
 """Letters of a claim that have two meanings, or none."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

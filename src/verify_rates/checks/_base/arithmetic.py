@@ -1,7 +1,5 @@
 """Texts in floats: fast, and in any names, such as the arguments of a check.  No verdict rests on these values."""
 
-from __future__ import annotations
-
 import ast
 import itertools
 import math

@@ -1,7 +1,5 @@
 """Formulas whose letters may be arrays, in floats."""
 
-from __future__ import annotations
-
 import ast
 import functools
 import operator

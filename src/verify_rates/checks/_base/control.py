@@ -1,7 +1,5 @@
 """The control of a pass: the same evidence must refute a grossly damaged copy of the claim."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

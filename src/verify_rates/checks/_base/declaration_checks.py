@@ -1,7 +1,5 @@
 """Test what a user declares about a compressor or a problem, before a verdict depends on it."""
 
-from __future__ import annotations
-
 from verify_rates._support.calls import until_next_call
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError

@@ -1,7 +1,5 @@
 """Letters of a claim that a worst case ignores.  Its instance may violate them, and then it refutes nothing."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from functools import lru_cache

@@ -1,7 +1,5 @@
 """The values of a claim's letters at a point, and what follows from them: its bound and its hyper-parameters."""
 
-from __future__ import annotations
-
 import math
 import numbers
 from collections.abc import Callable

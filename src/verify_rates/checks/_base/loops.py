@@ -4,8 +4,6 @@ The searches count their work by steps, but such a step is as dear as its loop i
 by which they multiply their work.  ``require_few_turns`` keeps them from a run whose loops are very long.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import get_type_hints

@@ -1,7 +1,5 @@
 """The mean over the states at which rounds begin: those at the steps 0, H, 2 H and so on, below N."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Functions and operators in the plane that have their solution at 0: parabolas, Huber's function, |x|, rotations."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Validate the parameter points of a claim, so that a misspelt name is not ignored."""
 
-from __future__ import annotations
-
 import inspect
 import math
 import sys

@@ -1,7 +1,5 @@
 """The values that travel between checks and whose entries users define.  Their types are open."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

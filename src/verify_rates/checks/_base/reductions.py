@@ -1,7 +1,5 @@
 """Every way in which a check replaces a claim's question by another one, and what the answer may then decide."""
 
-from __future__ import annotations
-
 import enum
 import math
 from dataclasses import replace

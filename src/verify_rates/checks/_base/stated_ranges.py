@@ -1,7 +1,5 @@
 """The range that a claim states for one parameter, whatever the others are."""
 
-from __future__ import annotations
-
 from verify_rates.checks._base.arithmetic import comparisons, formula, is_number, names_in, truth_of
 from verify_rates.theory.claims import Claim, Point
 

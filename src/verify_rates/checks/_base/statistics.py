@@ -1,7 +1,5 @@
 """Evidence from samples without normal theory: an e-value for the mean of a non-negative quantity."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Letters that a search must not move apart: two names of one quantity, and a part of a whole."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from verify_rates.checks._base.arithmetic import comparisons, is_number, names_in

@@ -6,8 +6,6 @@ stays within the bound, and "consistent" if a mere run does not beat it.  A samp
 least 1/LEVEL.  ``judge`` combines the outcomes of all checks of a claim.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from collections import Counter

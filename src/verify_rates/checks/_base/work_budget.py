@@ -4,8 +4,6 @@ The loops of a search call ``spend``, which ends it once the allowance is used u
 so that a counterexample is never dropped halfway.  Seconds are those of an idle server of 2026.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

@@ -1,7 +1,5 @@
 """Whether the problem of a run lies in the classes that a claim assumes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Evidence from exact expectations on quadratics with noise."""
 
-from __future__ import annotations
-
 import math
 import time
 from dataclasses import replace

@@ -7,8 +7,6 @@ through an e-value, divided by ``LOOKS`` because a search draws many samples.  T
 which ``check_witness`` repeats the run.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import time

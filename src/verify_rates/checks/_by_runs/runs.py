@@ -3,8 +3,6 @@
 A recipe says in plain data what is run.  Its argument is called ``made`` in the functions of this file.
 """
 
-from __future__ import annotations
-
 import importlib
 import json
 import math

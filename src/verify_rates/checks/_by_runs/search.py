@@ -1,7 +1,5 @@
 """Evidence from adversarial search: the instance of a family that comes closest to a claim's bound, or beats it."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

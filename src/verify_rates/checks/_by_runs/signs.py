@@ -3,8 +3,6 @@
 The sign follows from the measure's form, and from what its words declare.
 """
 
-from __future__ import annotations
-
 from functools import partialmethod
 from numbers import Real
 

@@ -5,8 +5,6 @@ The theorem's letter then takes the run's own constant, in ``runs.constants_of``
 or a compressor has passed the spot checks of ``vouch``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable
 from functools import partial

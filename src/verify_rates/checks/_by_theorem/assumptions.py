@@ -1,7 +1,5 @@
 """Whether a claim's assumptions imply a theorem's.  What a claim does not name is not assumed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """How long the search for a proof for all parameters may take."""
 
-from __future__ import annotations
-
 import math
 import os
 

@@ -11,8 +11,6 @@ Whatever is left out here, such as a condition, makes the statement stronger.  W
 claim, the ``ClaimInParts`` says so.
 """
 
-from __future__ import annotations
-
 import typing
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

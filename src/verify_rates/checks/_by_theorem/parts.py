@@ -8,8 +8,6 @@ Each parameter is a function of a share between 0 and 1.  ``where`` substitutes 
 its square roots, and ``around_scale`` and ``halves`` cut a part in two.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import dataclass, replace

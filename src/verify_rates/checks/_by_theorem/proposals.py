@@ -7,8 +7,6 @@ such as monomials, that are shown to lie above it.  ``_simplified`` replaces den
 tiny step.  ``proposals`` prefers such a simpler bound if it still implies the claim.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Mapping, Sequence

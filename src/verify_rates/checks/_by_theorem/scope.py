@@ -6,8 +6,6 @@ checker accepts it, the method is traced again, and its theorem is shown to impl
 halved.  A face, on which one parameter is at an end of its range, gets its own proof if the certificate leaves it out.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress

@@ -7,8 +7,6 @@ polynomials on a box.  ``Signs.of`` shows its sign there, if need be factor by f
 - gamma >= 0`` and ``b - gamma >= 0``.  ``keep_below`` shows that these exclude every step size above a limit.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import operator

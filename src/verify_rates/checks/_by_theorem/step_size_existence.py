@@ -11,8 +11,6 @@ Take for gamma the least of that limit, the claim's own limits and all ``start/(
 multiple of some ``1/d_j``.  So the order holds.
 """
 
-from __future__ import annotations
-
 import re
 from dataclasses import replace
 

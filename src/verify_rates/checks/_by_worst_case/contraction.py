@@ -4,8 +4,6 @@ If a coin ends the rounds, the bound is the factor of one step, in expectation.
 A Lyapunov function proves such a claim. Only a quadratic on which the method is slower refutes it.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from fractions import Fraction

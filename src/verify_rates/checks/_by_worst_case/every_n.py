@@ -1,7 +1,5 @@
 """Prove a bound ``a/N + b`` or ``a*q^N + b`` for every N at once, with a Lyapunov function."""
 
-from __future__ import annotations
-
 import contextlib
 from dataclasses import replace
 from typing import NamedTuple

@@ -8,8 +8,6 @@ one run (a future) for each way in which the coins may fall.  ``guarded_contract
 Lyapunov function V, and ``beside_runs`` compares worst cases with the runs that the claim lists.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace

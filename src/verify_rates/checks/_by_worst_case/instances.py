@@ -1,7 +1,5 @@
 """Run a claim's method on a recorded instance, if that instance lies in the claim's class."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from verify_rates.checks._base.letters import bound_at, hyper_of

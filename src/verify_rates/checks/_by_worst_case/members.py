@@ -7,8 +7,6 @@ beyond a knee, and a ``Shape`` picks these curvatures and the direction of the e
 Nothing here knows the tracer, the symbols or the engines, so that runs on these problems can contradict them.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """Claims with gradient noise: their worst case in expectation, and the limits that its random instance keeps."""
 
-from __future__ import annotations
-
 import contextlib
 import math
 from dataclasses import replace

@@ -6,8 +6,6 @@ the assumptions.  The start is "standard" for the method's own first state; a cl
 too.  ``start_of_size`` asks the same for another size of the start, and ``contraction_at`` for a factor of contraction.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 import numbers

@@ -9,8 +9,6 @@ claim about any state (``claim.free``) also needs steps that repeat in time.
 answer, in words.  The other functions say how the bound changes with the size of the start.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Mapping

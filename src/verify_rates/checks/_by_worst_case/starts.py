@@ -1,7 +1,5 @@
 """Worst cases from other starts than a grid point's: after some rounds of a run, and of every size at once."""
 
-from __future__ import annotations
-
 from typing import NoReturn
 
 from verify_rates.checks._base.records import Arguments, Fields, Measure

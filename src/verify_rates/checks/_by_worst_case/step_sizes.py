@@ -1,7 +1,5 @@
 """The largest step size that a theorem allows, the largest at which the method provably contracts, and the best one."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The verdicts on a theorem's statements, in words."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator, Mapping

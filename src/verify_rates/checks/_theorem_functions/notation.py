@@ -3,8 +3,6 @@
 The choices carry the paper's letters.  Any other name needs a definition, or the formula is not written at all.
 """
 
-from __future__ import annotations
-
 import ast
 import copy
 import re

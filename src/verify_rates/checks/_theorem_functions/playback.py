@@ -1,7 +1,5 @@
 """Answer the calls of ``let`` from a record.  This is copied into the script of a counterexample."""
 
-from __future__ import annotations
-
 import copy
 import sys
 from collections import Counter, defaultdict

@@ -1,7 +1,5 @@
 """The paragraph for a review.  It speaks to the authors.  A note below it has the formulas that it leaves out."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Write a counterexample as a program that needs only NumPy: the user's code, and all that ``let`` has returned."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import subprocess

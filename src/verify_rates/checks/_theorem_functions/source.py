@@ -1,7 +1,5 @@
 """Read the user's code: the functions that a theorem calls, and the assumptions that it states."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import random

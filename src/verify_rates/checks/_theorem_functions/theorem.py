@@ -1,7 +1,5 @@
 """Mark a function as a theorem, and find the theorems of a file."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace

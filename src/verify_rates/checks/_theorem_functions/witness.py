@@ -1,7 +1,5 @@
 """Store a counterexample to a statement, and confirm it again."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from verify_rates.checks._base.records import Json

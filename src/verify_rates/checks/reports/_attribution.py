@@ -1,7 +1,5 @@
 """Who is shown to be wrong by a refutation.  Every report, page and list takes its words from here."""
 
-from __future__ import annotations
-
 from enum import Enum
 
 from verify_rates.checks._base.verdicts import Verdict, outcome

@@ -1,7 +1,5 @@
 """What a check has and has not tried, in sentences that can go into a review."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The events of a running check, in words and on the bar."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

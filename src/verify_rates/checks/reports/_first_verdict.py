@@ -1,7 +1,5 @@
 """A verdict is known long before the search for a proof ends.  Whoever listens gets it at once."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

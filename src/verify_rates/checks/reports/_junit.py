@@ -1,7 +1,5 @@
 """A report as JUnit XML: a claim is a testcase."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from xml.etree import ElementTree as ET

@@ -1,7 +1,5 @@
 """The key of a stored result: a hash of all that the verdict on a claim depends on."""
 
-from __future__ import annotations
-
 import ast
 import hashlib
 import json

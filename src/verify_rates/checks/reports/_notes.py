@@ -1,7 +1,5 @@
 """The sentences under the table of a report: whom a refutation concerns, and how far a passing verdict reaches."""
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterator, Sequence

@@ -3,8 +3,6 @@
 The checks work in our letters, where N counts steps.  A paper's N may count clients, so a report translates.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

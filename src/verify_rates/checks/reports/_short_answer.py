@@ -1,7 +1,5 @@
 """The short answer of ``check``: the verdict with its number, the counterexample, and what a pass has not tested."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple

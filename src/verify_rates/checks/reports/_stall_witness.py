@@ -3,8 +3,6 @@
 Its problem follows from a few constants of the task, so this witness holds no samples and no weights.
 """
 
-from __future__ import annotations
-
 import math
 from types import SimpleNamespace
 

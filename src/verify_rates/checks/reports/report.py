@@ -1,7 +1,5 @@
 """The report of a run: a table for people, JSON for machines, and one exit code."""
 
-from __future__ import annotations
-
 import html
 import json
 from collections import Counter

@@ -1,7 +1,5 @@
 """A claim with its verdict and the evidence for it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace

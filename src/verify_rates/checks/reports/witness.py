@@ -1,7 +1,5 @@
 """Store an instance that beats a bound, and run it again."""
 
-from __future__ import annotations
-
 import json
 import math
 import os

@@ -1,7 +1,5 @@
 """``list``, ``show`` and ``doctor``: the catalogue and the installation."""
 
-from __future__ import annotations
-
 import click
 
 from verify_rates._arguments.userfile import load_all

@@ -1,7 +1,5 @@
 """``check`` and ``replay``: claims, their verdicts and their witnesses."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import shlex

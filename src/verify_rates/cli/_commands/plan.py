@@ -1,7 +1,5 @@
 """``plan``: the best method and settings for a network."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 from functools import partial

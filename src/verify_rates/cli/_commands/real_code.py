@@ -1,7 +1,5 @@
 """``conforms`` and ``read``: real code beside a method, and as a method."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click

@@ -1,7 +1,5 @@
 """``sweep``: one analysis at every point of a grid."""
 
-from __future__ import annotations
-
 import io
 import math
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """``theorems``: published bounds beside their exact worst cases."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import click

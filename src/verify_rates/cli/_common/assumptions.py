@@ -1,7 +1,5 @@
 """The options that state assumptions.  They follow from the table of assumptions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import click

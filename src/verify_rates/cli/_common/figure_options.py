@@ -1,7 +1,5 @@
 """The options on a race's figure and table, which ``compare`` and ``guarantee`` share."""
 
-from __future__ import annotations
-
 import click
 
 from verify_rates.cli._common.options import together

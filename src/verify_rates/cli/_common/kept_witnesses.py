@@ -1,7 +1,5 @@
 """The witnesses in the cache folder, which ``replay`` finds by their names."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable, Mapping

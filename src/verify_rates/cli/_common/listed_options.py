@@ -1,7 +1,5 @@
 """Let the command ``guarantee`` take the words of ``compare``.  What is listed there becomes a quantity of --over."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 

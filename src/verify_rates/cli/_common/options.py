@@ -1,7 +1,5 @@
 """Options that commands share, and the types of their values."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

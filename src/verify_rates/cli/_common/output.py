@@ -1,7 +1,5 @@
 """Output of the commands.  Data go to stdout as text, tables or JSON.  Everything else goes to stderr."""
 
-from __future__ import annotations
-
 import io
 import json
 import os

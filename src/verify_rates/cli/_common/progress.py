@@ -5,8 +5,6 @@ The pipeline calls it with events: ``{"event": "started", "id": ..., "total": ..
 ``{"event": "attacked", "id": ..., "ratio": ..., ...}`` tells the claim whose bound came closest to being beaten so far.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from typing import Any

@@ -1,7 +1,5 @@
 """Options whose value is a quantity with its unit, or a measured file."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

@@ -1,7 +1,5 @@
 """Write the commands that repeat the winner of a comparison, and that check it against a bound."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """The meaning of each row that is printed under a worst case or a rate."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

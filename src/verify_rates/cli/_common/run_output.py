@@ -3,8 +3,6 @@
 Runs at another learning rate come last, so that an interrupt loses nothing else.
 """
 
-from __future__ import annotations
-
 import logging
 import warnings
 from collections.abc import Callable, Iterator, Mapping, Sequence

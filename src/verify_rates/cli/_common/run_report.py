@@ -1,7 +1,5 @@
 """What ``simulate`` prints of a run itself: its task, and a table of its steps."""
 
-from __future__ import annotations
-
 import click
 import numpy as np
 

@@ -1,7 +1,5 @@
 """Every command says on stderr what it is doing once it has run for two seconds: by a bar, or by plain lines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
 

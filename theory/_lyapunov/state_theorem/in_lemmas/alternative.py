@@ -1,7 +1,5 @@
 """What an answer says about the one of its two theorems that it does not state."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import TheoremOfLemmas

@@ -4,8 +4,6 @@ A bracket such as (1 - delta) is a factor of a monomial, and is multiplied out o
 The share of a sample of m workers is written as m/n.
 """
 
-from __future__ import annotations
-
 import ast
 import math
 import re

@@ -1,7 +1,5 @@
 """The vectors and the terms of accepted lines in LaTeX, item by item as the certificate writes them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from itertools import groupby

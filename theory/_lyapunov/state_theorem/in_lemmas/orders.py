@@ -9,8 +9,6 @@ Otherwise it may still do so where some vanishing factors tend to 0.  There, the
 the other vanishing factors.  For example, sigma2 exceeds  gamma L sigma2 + (1 - delta) sigma2  only near delta = 1.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The theorem of the lemmas: :func:`by_lemmas` finds a proof, and :func:`theorem_of_lemmas` words an accepted one."""
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

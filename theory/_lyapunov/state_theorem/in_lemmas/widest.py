@@ -4,8 +4,6 @@ No semidefinite program is solved, so a further letter costs almost nothing.  A 
 range (0, 1] of a weight or the range [0, 1) of a momentum.  A weight may have to be small, as in eta <= delta/8.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

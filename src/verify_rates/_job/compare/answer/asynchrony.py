@@ -7,8 +7,6 @@ A ``Study`` is one method on one problem.  Its ``arrivals`` have one ``Arrived``
 updates in the tuned run.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

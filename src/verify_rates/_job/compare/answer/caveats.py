@@ -4,8 +4,6 @@ They are about warnings and missing times, about how the samples were dealt to t
 or momentum alone may explain, and about tuning that ended at the edge of its range.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace

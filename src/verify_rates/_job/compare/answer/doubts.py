@@ -3,8 +3,6 @@
 A problem with a doubt keeps its times, but gets no winner and no advice.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 

@@ -6,8 +6,6 @@ finished LaTeX.  That bound is a theorem that we have proved, or a claim that th
 contradict has ``objections``, and is left out.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """The notes in the details of a comparison: what was tuned, what was modelled, and what is missing."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

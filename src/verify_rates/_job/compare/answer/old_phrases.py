@@ -1,7 +1,5 @@
 """Stored comparisons have some facts only in their sentences, which only this file reads."""
 
-from __future__ import annotations
-
 import math
 import re
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A comparison as a race: its records, and the sentences that only a comparison has."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """A comparison as the plain records of a race.  Only stored fields are read, so that no output starts a run."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

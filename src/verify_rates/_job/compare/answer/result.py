@@ -11,8 +11,6 @@ built to be slow.  They are costly, so they are ``Pending`` until read.
 The names of the fields are the keys of stored comparisons, so they cannot change.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Callable, Sequence

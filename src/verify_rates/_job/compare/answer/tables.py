@@ -1,7 +1,5 @@
 """What the details of a comparison say on each method's bound: its theorem, its values, and its gap to the runs."""
 
-from __future__ import annotations
-
 import math
 import textwrap
 from collections.abc import Sequence

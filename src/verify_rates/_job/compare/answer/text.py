@@ -5,8 +5,6 @@ some bound.  It is "consistent" if some bound was tested, no test has left a dou
 it is "inconclusive".  ``write_verdict`` writes it with its reasons.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Self

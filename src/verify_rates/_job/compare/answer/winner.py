@@ -1,7 +1,5 @@
 """Choose the one run that the advice and ``Comparison.experiment`` are about.  Only runs choose it."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 

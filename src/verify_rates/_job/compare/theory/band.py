@@ -8,8 +8,6 @@ parameters, or else a rate that is proved for given values.
 statement and whether a run contradicts it, and ``add_edges`` adds the seconds on a range of networks.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from dataclasses import replace

@@ -9,8 +9,6 @@ A ``Promise`` is that pair of step size and steps.  The bound (``Law``) is a for
 The verdict on the bound is read from ``tested`` and ``objections``.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass, field

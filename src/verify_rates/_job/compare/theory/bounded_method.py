@@ -9,8 +9,6 @@ it may say that the mean squared gradient is at most ``2 (f(x0) - inf f)/(gamma 
 such a formula that we have proved, and a claim is one from a paper or from the user.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from contextlib import suppress

@@ -10,8 +10,6 @@ written it, ``task`` the problem, and ``messages`` the compressor.  The seconds 
 both computed from the bound that is found here.
 """
 
-from __future__ import annotations
-
 import math
 import statistics
 from collections.abc import Sequence

@@ -10,8 +10,6 @@ is evaluated twice: near, at these two values, and far out, where its order show
 An exponent from two values contradicts no bound.  It describes the gap to the runs, and has no part in the verdict.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple

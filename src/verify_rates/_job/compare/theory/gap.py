@@ -11,8 +11,6 @@ a result, which are computed when they are first read.
 The details of a comparison print the factors, which tell whether a better proof could close the gap.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import replace

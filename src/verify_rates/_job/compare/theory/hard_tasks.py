@@ -6,8 +6,6 @@ problem with an accuracy to reach.  ``make_hard_twin`` builds one with the const
 bound applies.  ``make_hard_task`` builds one with L = 1, on which a bound can be tested without any data.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from dataclasses import replace

@@ -9,8 +9,6 @@ The verdict on a bound rests on this test where no search for counterexamples ap
 ``task`` is the problem, and ``settings`` are the values beside the step size, such as H and delta.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import NamedTuple

@@ -11,8 +11,6 @@ bound asks for, and tests whether the error is as low as promised.  ``find_verdi
 rate, which is proved anew for each set of numbers.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections.abc import Iterable

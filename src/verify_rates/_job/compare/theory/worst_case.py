@@ -9,8 +9,6 @@ The lower edge (``search_lower_edge``, then ``lower_edge``) is the time that an 
 at the best step size and the best choice that a local search finds.  It is computed on grids, and is no proof.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from functools import cached_property, partial

@@ -3,8 +3,6 @@
 Only a verified counterexample contradicts the claim.  A search that was cut short, or has a doubt, withholds a pass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 

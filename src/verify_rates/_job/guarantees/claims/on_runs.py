@@ -1,7 +1,5 @@
 """Set the bound of a claim beside runs, and judge them."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

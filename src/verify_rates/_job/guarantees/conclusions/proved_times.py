@@ -1,7 +1,5 @@
 """The steps and seconds that a bound proves.  They need no run and no prediction, so a verdict may test them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

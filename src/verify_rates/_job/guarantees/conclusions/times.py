@@ -1,7 +1,5 @@
 """Test the way from a bound to its curve, its steps and its seconds, by a second and simpler calculation."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from contextlib import suppress

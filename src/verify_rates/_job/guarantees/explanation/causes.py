@@ -4,8 +4,6 @@ Each change keeps the earlier ones, and gets its own search for the learning rat
 the factors depend on their order.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple, cast

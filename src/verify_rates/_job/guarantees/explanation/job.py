@@ -1,7 +1,5 @@
 """``explain()``: find the bound's question and the tuned runs, measure what these meet, and ask the prover again."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import astuple, replace

@@ -9,8 +9,6 @@ those in the directions that matter.  With the change dx of the models in one st
 Ratios are geometric means over the run, and variances are plain means.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from typing import NamedTuple

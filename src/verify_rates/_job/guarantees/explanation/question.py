@@ -3,8 +3,6 @@
 Such a class need not contain the problem, and no checker sees its proofs.  So only a number of rounds leaves this file.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from contextlib import suppress

@@ -10,8 +10,6 @@ Up to the next stop, it also adds up ``||C(v) - v||^2`` and ``||v||^2`` over all
 ``explanation/`` takes the same run, variances and losses.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from dataclasses import replace

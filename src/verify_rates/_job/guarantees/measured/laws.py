@@ -6,8 +6,6 @@ the claim if one is named, and else the first stored theorem that fits the fixed
 ``_searched`` proves a rate at one set of numbers, and tries to extend its proof to all parameters.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple, get_type_hints

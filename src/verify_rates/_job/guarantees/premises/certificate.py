@@ -1,7 +1,5 @@
 """Read what a bound is about from its certificate.  A bound without one has only its printed assumptions."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from fractions import Fraction
 from typing import cast

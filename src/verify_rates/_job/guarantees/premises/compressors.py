@@ -1,7 +1,5 @@
 """Test the compressors' constants on vectors at which the usual ones lose the most."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass

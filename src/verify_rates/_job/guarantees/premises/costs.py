@@ -1,7 +1,5 @@
 """Hold the rounds, bits and seconds that an answer charges against those that the user's step makes in a short run."""
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Callable, Mapping, Sequence

@@ -3,8 +3,6 @@
 A short run cannot stand in for that cycle.  A queue lets gradients run ahead of a slower link for many steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

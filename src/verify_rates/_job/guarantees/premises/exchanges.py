@@ -6,8 +6,6 @@ before.  It need not carry one that was once sent alone, as the earlier messages
 be right, so a message has a least and a largest size.
 """
 
-from __future__ import annotations
-
 import itertools
 import random
 from collections.abc import Callable, Container, Iterable, Sequence

@@ -1,7 +1,5 @@
 """No bound is shown for an experiment before these tests have passed.  Each raises ``Refuted`` with its finding."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import replace

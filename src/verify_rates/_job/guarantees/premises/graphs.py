@@ -1,7 +1,5 @@
 """Test what a bound assumes of the mixing matrices: their eigenvalues, and how much a round of changing ones mixes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 import numpy as np

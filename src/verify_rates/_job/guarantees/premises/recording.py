@@ -4,8 +4,6 @@ The compressor, the graph, the samples and the queues are those of the runs.  Gr
 models are random vectors.  That costs no pass over the data, and no symmetry of a problem can hide a difference.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
 from typing import NamedTuple, cast

@@ -7,8 +7,6 @@ end alike.  So a tie of top-k cannot part them, and a message that is 50 steps l
 This tests the tracer, the rewritten steps for top-k and rand-k, one worker in place of n, and the length of a round.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Which script of a certificate stands for step t, and the values of its vectors on arrays."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
 from typing import NamedTuple, cast

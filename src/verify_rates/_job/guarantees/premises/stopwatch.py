@@ -3,8 +3,6 @@
 Each result is a lower bound, or with ``upper`` an upper one.  For most methods and networks the two are equal.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from functools import cached_property

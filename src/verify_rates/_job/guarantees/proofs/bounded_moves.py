@@ -7,8 +7,6 @@ bound ``c_k D + floor`` for every D thus needs factors c_k that do not tend to 0
 A solver takes minutes to fail here, since the inequalities are almost feasible.
 """
 
-from __future__ import annotations
-
 from verify_rates.solvers._operators.builtin_operators import AdamQuotient
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._symbolic.scripts.script import COMPRESSIONS, MIXINGS, SAMPLES, STATING, Script, Word

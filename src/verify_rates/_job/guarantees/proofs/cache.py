@@ -5,8 +5,6 @@ spot checks run in every call.  Kept or not, every bound must pass the tests of 
 experiment itself.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import cast

@@ -5,8 +5,6 @@ falls if the method averages over more steps, and a smaller weight makes a memor
 memory with error feedback loses a part of the gradients, which vanishes only at one end of its range.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from decimal import ROUND_FLOOR

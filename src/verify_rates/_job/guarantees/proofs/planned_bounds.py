@@ -1,7 +1,5 @@
 """The test of the prices in the plan of one method, which lies in a lower layer and has no experiment."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 

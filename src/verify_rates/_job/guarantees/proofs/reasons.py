@@ -4,8 +4,6 @@ A reason tells what our proofs lack, which is certain.  The remark of the method
 problems.  Neither says that this run fails, or that no bound exists; only ``stalls`` can show that.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A wider class for tasks such as average consensus, whose own class with L = mu is almost a single function."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from verify_rates._job.guarantees.assumptions import Arguments, ClassOfRun, _down

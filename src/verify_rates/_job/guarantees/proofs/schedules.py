@@ -1,7 +1,5 @@
 """A run holds a schedule as a list of values.  A proof needs it as a formula in t, which the experiment has."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import numpy as np

@@ -4,8 +4,6 @@ Rand-k is k/d times an unbiased compressor, and every call draws anew.  Top-k se
 them is error feedback.  Only these very classes count, since a subclass may do anything else.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from fractions import Fraction
 

@@ -1,7 +1,5 @@
 """The method that is nearest to one without a bound, such as DiLoCo with inner steps of SGD."""
 
-from __future__ import annotations
-
 import statistics
 from dataclasses import replace
 from typing import NamedTuple, cast

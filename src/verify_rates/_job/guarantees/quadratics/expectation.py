@@ -1,7 +1,5 @@
 """The exact expected error of a random run on least squares: its premises, its cost and its measures."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 import numpy as np

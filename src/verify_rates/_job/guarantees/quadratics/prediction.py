@@ -3,8 +3,6 @@
 It is no bound, and no verdict rests on it.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """The one line on the bounds of a sweep.  It counts those that have passed, and names the settings that have none."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 

@@ -1,7 +1,5 @@
 """All settings of a sweep as plain data, as the command prints them."""
 
-from __future__ import annotations
-
 from verify_rates._job.experiment.caveats import Kind
 from verify_rates._job.experiment.plain_runs import data_of_runs
 from verify_rates._job.guarantees.findings import Findings, Sweep

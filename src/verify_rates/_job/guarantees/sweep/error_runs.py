@@ -1,7 +1,5 @@
 """The runs that a paper shows of each setting: with its tuned values, or with those that the user has given."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from typing import cast

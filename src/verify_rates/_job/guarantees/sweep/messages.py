@@ -1,7 +1,5 @@
 """Name the compressor and the graph of a run, and find the compression ratio that the user has asked for."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from verify_rates._arguments.spellings import has_values, read_share, split_method

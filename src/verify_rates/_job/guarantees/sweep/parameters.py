@@ -1,7 +1,5 @@
 """What a record keeps of a setting's method."""
 
-from __future__ import annotations
-
 from verify_rates._job.experiment.record import Experiment
 from verify_rates._job.experiment.runs import setup_of, usual_number
 from verify_rates._job.guarantees.findings import Findings

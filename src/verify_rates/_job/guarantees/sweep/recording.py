@@ -1,7 +1,5 @@
 """Make the records of a sweep from its guarantees."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """Find the caveats of each setting of a sweep."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

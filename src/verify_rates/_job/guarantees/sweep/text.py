@@ -1,7 +1,5 @@
 """What only live guarantees can add to the text of their race: the verdict, the remarks and the theorems."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import replace

@@ -9,8 +9,6 @@ the means of the whole bandwidth trace.  No step function can change its delay a
 the built-in methods, and their options are read here.  The option ``rule`` puts a user's function in place of DeCo's.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 

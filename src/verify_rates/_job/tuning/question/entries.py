@@ -8,8 +8,6 @@ fixed.  So it does with the values that the method declares, such as a momentum.
 is a published or proposed bound, which takes the place of the method's own theorem.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import zlib

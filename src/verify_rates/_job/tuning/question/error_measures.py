@@ -5,8 +5,6 @@ A bound names a measure, which is the error of one iterate, and a take, which sa
 gradient".
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from verify_rates.solvers._engine.plan import Measure

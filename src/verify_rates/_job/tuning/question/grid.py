@@ -7,8 +7,6 @@ A map is a table of the seconds to the accuracy, in whose cells all else is tune
 [0.1, 1]}`` asks for one with six cells.  An ``Entry`` is one method with the values that the user has given.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace

@@ -3,8 +3,6 @@
 A ``Link`` is one network, with its latency and bandwidth, and an ``Axis`` is a range of such networks.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace

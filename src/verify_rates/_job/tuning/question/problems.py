@@ -3,8 +3,6 @@
 A ``Claim`` is a bound from a paper or from the user, which needs a problem of its own class.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import replace

@@ -5,8 +5,6 @@ also use these letters otherwise: FedAdam's tau, for example, is added to a root
 with other names.
 """
 
-from __future__ import annotations
-
 from collections import namedtuple
 from collections.abc import Mapping
 from dataclasses import replace

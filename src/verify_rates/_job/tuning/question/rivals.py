@@ -4,8 +4,6 @@ A gain over plain SGD says little if momentum or local steps gain as much.  So t
 map, as freely as its cells.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from verify_rates._job.tuning.question.entries import Entry, read_entry

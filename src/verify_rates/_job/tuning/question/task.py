@@ -8,8 +8,6 @@ noise sigma2, the heterogeneity zeta2_star and zeta2_sup, and at the start the s
 squared gradient G0.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, replace

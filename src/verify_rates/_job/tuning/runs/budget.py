@@ -5,8 +5,6 @@ Nobody knows the least loss of a model, so the target cannot be a fraction of th
 for example, all methods are timed to the loss that the first one has after 256 steps.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from functools import partial

@@ -3,8 +3,6 @@
 A comparison turns these steps into its measured seconds, and the bootstrap into their interval.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

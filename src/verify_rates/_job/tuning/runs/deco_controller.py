@@ -20,8 +20,6 @@ An ``Entrant`` is one method on one problem.  Its ``complete`` adds the other hy
 tuned settings.
 """
 
-from __future__ import annotations
-
 import bisect
 import math
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence

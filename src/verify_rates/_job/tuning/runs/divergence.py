@@ -4,8 +4,6 @@ A step size that is slightly too long may reach the accuracy first and diverge l
 reject it.  ``errors`` are the mean of a few seeds, recorded at equal distances.
 """
 
-from __future__ import annotations
-
 import enum
 
 import numpy as np

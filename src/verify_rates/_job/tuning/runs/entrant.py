@@ -9,8 +9,6 @@ A ``Link`` is one network.  The seconds of a step on it come from the time line,
 computes and sends.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields, replace
 from functools import cached_property

@@ -7,8 +7,6 @@ H, the delay, the compressor and the batch stay fixed here.  All trials share a 
 result.  The work is counted in steps, and never by a clock.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from functools import partial

@@ -6,8 +6,6 @@ whether it comes from the grid, from the joint search, from a prediction or from
 A few seeds *confirm* a run.  Their time is noisy, so a leader is measured again with many, and only that is *reported*.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 A run may still pass such a target on its way, or settle elsewhere, as FedAvg does.  So it is no reason to refuse.
 """
 
-from __future__ import annotations
-
 import math
 
 from verify_rates._job.experiment.caveats import Caveat, Kind

@@ -1,7 +1,5 @@
 """A user's rule for the delay tau and the compression ratio delta, whose every answer is checked."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial

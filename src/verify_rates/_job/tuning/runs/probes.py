@@ -8,8 +8,6 @@ The answer warns if momentum alone may explain a lead.  And where a method is pl
 ``Choice`` has the values of the tuned settings, such as H, the delay and delta.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, replace
 from types import ModuleType
 from typing import NamedTuple, cast

@@ -5,8 +5,6 @@ goes on only while it can still reach the target within the horizon, and only wh
 length is not known beforehand, so the records lie ever further apart.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace

@@ -5,8 +5,6 @@ The answer of a comparison prints them, so that no reader takes a time for somet
 is the run at the best step size.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 

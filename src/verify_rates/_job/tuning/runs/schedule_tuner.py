@@ -8,8 +8,6 @@ The steps are interpolated between these two, in the logarithm of the length.
 gamma, and measures the steps with fresh seeds.  The ``settings``, such as H and delta, stay fixed here.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -11,8 +11,6 @@ with all.
 The choice that it returns is the one whose seconds a comparison reports for this network (``Link``).
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Iterable, Mapping

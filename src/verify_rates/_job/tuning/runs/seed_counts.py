@@ -6,8 +6,6 @@ measured once with many.  Their number is fixed before they run: a loop that sto
 just the samples that have missed the slow seeds.
 """
 
-from __future__ import annotations
-
 import math
 
 from verify_rates._job.tuning.ranking import TIE

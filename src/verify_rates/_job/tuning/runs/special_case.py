@@ -7,8 +7,6 @@ A ``Choice`` has the values beside the step size.  Local SGD's choice of H = 1 w
 is SGD's choice of 4 batches.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from verify_rates._job.pricing.settings import BATCHES, Choice, without_batches

@@ -5,8 +5,6 @@ with short runs therefore ends beyond the edge, at a place that depends on its s
 Long runs agree on the edge, so a search that keeps a margin from it gives much the same time with any seed.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from verify_rates._job.tuning.runs.coordinates import Points

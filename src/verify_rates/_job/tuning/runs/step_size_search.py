@@ -11,8 +11,6 @@ shorter step sizes if these need clearly more steps.  No theorem is read, so a w
 run's ``Convergence`` has its steps to the accuracy eps, and its final error as a fraction of the first.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, replace

@@ -9,8 +9,6 @@ An asynchronous update that is older than tau rounds is dropped.  Unless the use
 these tables, so that next to nothing is dropped.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import replace

@@ -5,8 +5,6 @@ The usual task is to reach the minimiser of the mean of the workers' functions, 
 mistake in the network shows here too, before any long run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 

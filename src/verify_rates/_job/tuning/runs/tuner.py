@@ -10,8 +10,6 @@ rules out choices that lie far behind.  Where the method is plain SGD, as local 
 SGD's runs.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace

@@ -8,8 +8,6 @@ its delay and compression, or the first with or without exact gradients.
 If the grid is one choice, as in a sweep, a single joint search is all that runs, unless fresh seeds reject its result.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Sequence
 from dataclasses import replace

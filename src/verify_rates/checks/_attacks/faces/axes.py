@@ -5,8 +5,6 @@ what a simple counterexample prefers.  For a parameter such as the momentum beta
 instead, so that it can come close to 1.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from dataclasses import dataclass

@@ -14,8 +14,6 @@ the claim's conditions fail there.  A plain value is a simple one, such as n = 1
 lets noise make the workers drift.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

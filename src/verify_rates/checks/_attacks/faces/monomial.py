@@ -11,8 +11,6 @@ A violation is a run above a claimed bound.  It lies in a family of quadratic te
 problem with the values of all symbols.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 

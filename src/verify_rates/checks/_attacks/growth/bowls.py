@@ -9,8 +9,6 @@ ends, as in Huber's function, and ``outside`` is the curvature beyond it.  The s
 kind: the knee, the weight of |x|, the height of the plateau, or the rotation.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from collections.abc import Mapping, Sequence

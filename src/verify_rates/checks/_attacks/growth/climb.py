@@ -14,8 +14,6 @@ The caller follows each peak to more extreme parameters, in search of a countere
 such as n = 1.  The problems of a family are quadratics with only some sources of error, such as noise alone.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import random

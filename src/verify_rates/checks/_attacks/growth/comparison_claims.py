@@ -8,8 +8,6 @@ follow the method, or if the bound is silent on the graph or on sampling.
 So ``compare`` learns whether some run contradicts a bound that it uses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from functools import partial

@@ -7,8 +7,6 @@ would notice the loss of one power of it.  For example, sigma2/n is tested in n 
 close to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from dataclasses import asdict, dataclass, field
 

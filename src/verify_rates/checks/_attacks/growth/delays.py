@@ -9,8 +9,6 @@ is false.  A family (``Face``) builds the quadratic problem at given parameters,
 The full check repeats a run in verified arithmetic.
 """
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Iterator
 from contextlib import suppress

@@ -13,8 +13,6 @@ Where the claim needs bounded gradients, the problem is quadratic only inside a 
 ``verify_run`` gives one run to the full check, which alone can refute the claim.
 """
 
-from __future__ import annotations
-
 import copy
 import math
 from contextlib import suppress

@@ -5,8 +5,6 @@ The search looks for a run above a claimed bound.  The bound is "contradicted" i
 was possible.  The witness is the stored counterexample, and the coverage says what the runs have tested.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Literal
 

@@ -4,8 +4,6 @@ The search for a counterexample attacks each term by itself, since a wrong term 
 ``claim.lets`` holds the claim's definitions, and ``spelt_out`` writes O(x) as C*x.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterable, Mapping

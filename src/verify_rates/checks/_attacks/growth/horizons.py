@@ -12,8 +12,6 @@ still grows and exceeds ``TOO_LARGE`` (10,000), or ``SUSPECT`` (100) after stead
 The ratios are only estimates, so ``_confirm`` repeats a run with the full check, which also tests the assumptions.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

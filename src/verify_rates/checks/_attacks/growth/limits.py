@@ -12,8 +12,6 @@ problems, the ratio measured/bound or the unknown constant that a run needs.  A 
 log10(value/plain value), where the plain value is a simple one such as n = 1.
 """
 
-from __future__ import annotations
-
 import ast
 import math
 from collections.abc import Sequence

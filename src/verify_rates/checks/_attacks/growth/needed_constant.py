@@ -4,8 +4,6 @@ Under the bound O(1/N), a run with the error e needs C >= e*N.  ``suspect_consta
 no longer passes, and ``describe_needs`` reports the largest constant that was needed.
 """
 
-from __future__ import annotations
-
 import ast
 import math
 from collections.abc import Sequence

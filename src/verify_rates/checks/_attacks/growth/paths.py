@@ -16,8 +16,6 @@ a simple one, such as n = 1.  The evaluator computes the ratios of the run at a 
 (1e9) counts as huge.
 """
 
-from __future__ import annotations
-
 import itertools
 from dataclasses import dataclass, replace
 

@@ -10,8 +10,6 @@ for a counterexample maximises the ratio over their parameters.  The base classe
 same for quadratics.
 """
 
-from __future__ import annotations
-
 import math
 from contextlib import suppress
 from dataclasses import replace

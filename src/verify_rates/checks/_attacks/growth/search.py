@@ -19,8 +19,6 @@ a ``Face``, and its ``Evaluator`` computes and keeps its runs.  Three ratios ste
 above 1, ``CLEAR`` is 2, and ``NO_BOUND`` is huge.  An order is usually refuted with the constant ``TOO_LARGE``.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterator

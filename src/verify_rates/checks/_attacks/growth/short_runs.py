@@ -9,8 +9,6 @@ be computed.  The report then says that such runs were not tried, or calls the b
 the runs on one family of test problems.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from typing import NamedTuple

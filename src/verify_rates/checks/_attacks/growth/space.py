@@ -13,8 +13,6 @@ The search for a counterexample moves in this space, so that all its runs meet t
 some parameters (``ties``).  ``last`` is a bisection for the last value at which a test holds.
 """
 
-from __future__ import annotations
-
 import ast
 import math
 from decimal import Decimal

@@ -13,8 +13,6 @@ test problems with only some sources of error, such as noise alone.  A kink is a
 The full check repeats a run with verified arithmetic or a statistical test.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field, replace
 

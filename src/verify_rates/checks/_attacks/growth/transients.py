@@ -12,8 +12,6 @@ Both keep the search from refuting a true bound.  A plain value is a simple one,
 log point means that the parameter has grown.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Sequence

@@ -9,8 +9,6 @@ The ratio of a run is the constant that it needs under a bound such as O(1/N), a
 infinite.  The evaluator holds the family of test problems on which the path was found.
 """
 
-from __future__ import annotations
-
 import math
 
 from verify_rates._support.lists import join_with_and

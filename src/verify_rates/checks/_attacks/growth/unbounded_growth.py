@@ -13,8 +13,6 @@ A plain value is a simple one, such as n = 1, and a decade is a power of ten.  T
 point.  Its family of problems is ``stepwise`` if runs must be simulated, which keeps them short.
 """
 
-from __future__ import annotations
-
 import copy
 import math
 from collections.abc import Iterator, Sequence

@@ -15,8 +15,6 @@ points are ``claim.grid`` for worst cases, and ``claim.runs`` for runs.  A ``Ran
 values that a random draw would miss; its ``unit`` is the power of L with which it scales.
 """
 
-from __future__ import annotations
-
 import math
 import statistics
 from collections.abc import Iterable, Mapping, Sequence

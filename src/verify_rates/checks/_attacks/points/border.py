@@ -9,8 +9,6 @@ The ``arena`` measures the claim at a point, by a worst case or by runs: quickly
 ``confirm``.  The ``marks`` of a range are its ends and its special values.  A ``Front`` counts the points of a search.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import time

@@ -9,8 +9,6 @@ An attack looks for parameter values at which a claim is false.  The ``arena`` m
 case or by runs: quickly with ``scout``, and reliably with ``confirm``.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import zlib

@@ -5,8 +5,6 @@ A ``Front`` records the progress of one of these searches.  An ``Attack`` holds 
 there is one.  The names of the fields are the keys of stored reports.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import asdict, dataclass, field
 from typing import Self

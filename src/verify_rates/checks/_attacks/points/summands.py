@@ -4,8 +4,6 @@ The search for a counterexample uses the terms to report which of them it has te
 judge a run: under O(1/N), the error e needs C = e*N.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Callable, Mapping

@@ -8,8 +8,6 @@ for gamma <= 1/(L*H), this choice is not allowed, since it fails when H > sqrt(N
 do not involve a chosen value.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Collection, Mapping
 

@@ -11,8 +11,6 @@ run.  A family (``Face``) builds one-dimensional quadratics with one source of e
 of the workers have a larger curvature.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

@@ -14,8 +14,6 @@ neither passes nor refutes.  The result is a list of ``Check`` records: those of
 ``KIND`` that only carries our sentence.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Callable, Iterator

@@ -11,8 +11,6 @@ brings the start below the bound B in N steps:
 Nothing here has to be trusted: a choice only has to meet the claim's conditions, which ``admissibility.py`` tests.
 """
 
-from __future__ import annotations
-
 import ast
 import copy
 import itertools

@@ -12,8 +12,6 @@ The constants are what the theorem cannot choose, such as L, sigma2 and N.  A ra
 it counts as infinite.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator, Mapping

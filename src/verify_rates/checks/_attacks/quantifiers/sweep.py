@@ -13,8 +13,6 @@ constants are what the theorem cannot choose, such as L, sigma2 and N.  An order
 ``c_steps`` is the constant that O(...) hides in a count of steps.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

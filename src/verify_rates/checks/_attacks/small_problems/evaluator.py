@@ -9,8 +9,6 @@ search.  ``Evaluator.verify`` gives one candidate to the full check, which alone
 claim's assumptions, allows for rounding, and puts a random run to a statistical test.
 """
 
-from __future__ import annotations
-
 import enum
 import functools
 import math

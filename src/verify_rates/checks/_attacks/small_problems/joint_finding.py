@@ -9,8 +9,6 @@ terms of the bound and which ranges the runs have tested, and what was not tried
 constants, such as O(1/N), and its ``needs`` are the constants that runs require.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 

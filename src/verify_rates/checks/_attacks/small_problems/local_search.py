@@ -14,8 +14,6 @@ Moves are measured in decades, which are powers of ten.  Work is an estimate of 
 machine.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections import Counter

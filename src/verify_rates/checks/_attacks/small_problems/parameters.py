@@ -10,8 +10,6 @@ decade is a power of ten.  A parameter in [0, 1), such as a momentum, moves by i
 come close to 1.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -18,8 +18,6 @@ The objective may be a sum such as f + g.  ``premises.first`` is the term f, whi
 ``premises.others`` is a regulariser, curvature*x^2/2 + corner*|x|, or the indicator of a box.
 """
 
-from __future__ import annotations
-
 import enum
 import math
 from collections.abc import Mapping

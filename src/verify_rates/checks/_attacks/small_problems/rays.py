@@ -11,8 +11,6 @@ The result is a run that needs more than ``TOO_LARGE``, the constant with which 
 bound.  ``LARGEST_CONSTANT`` is where the computation of C is cut off, so it stands for infinity.
 """
 
-from __future__ import annotations
-
 import math
 from typing import NamedTuple
 

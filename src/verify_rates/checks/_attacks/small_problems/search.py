@@ -14,8 +14,6 @@ An order is a bound with unknown constants, such as O(1/N).  It is refuted by a 
 and ranges the runs have tested.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Iterator

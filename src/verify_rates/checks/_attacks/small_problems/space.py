@@ -15,8 +15,6 @@ their constants, and repairs the conditions on those without changing the proble
 claim, it returns the largest group that one vectorised run can take, since they agree in n, d and the like.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Mapping
 from contextlib import suppress

@@ -7,8 +7,6 @@ For a single worker they are not, and its deviation is a multiple of their root 
 Any other function is only tried at many points.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable, Mapping

@@ -5,8 +5,6 @@ nearer to 0, and u is the way from there.  A gradient is ``slope + sum over the 
 This covers quadratics, Huber's function, kinks, plateaus and two valleys.  Every constant is attained at a knot.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from functools import cached_property

@@ -5,8 +5,6 @@ The steeper kind gets all of L, and
 the flatter one all of mu.  So the workers' constants stay valid if a claim declares a larger L or a smaller mu.
 """
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Collection

@@ -6,8 +6,6 @@ and their mean there is ``tilt``, which the further terms of a sum must balance.
 valid problem, and ``to_dict`` and ``in_words`` give a single one as data and as text.
 """
 
-from __future__ import annotations
-
 import enum
 import itertools
 import math

@@ -1,7 +1,5 @@
 """One run in the plane beside the bound of a claim."""
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from dataclasses import replace

@@ -7,8 +7,6 @@ calls.  The first rows give the argument of each call, and the last ones the new
 second moments under noise.
 """
 
-from __future__ import annotations
-
 import math
 
 import numpy as np

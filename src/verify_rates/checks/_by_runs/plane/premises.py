@@ -6,8 +6,6 @@ these constants against the declared ones.  Under strong convexity, gradients ne
 reach, which is its largest distance from 0.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import NamedTuple

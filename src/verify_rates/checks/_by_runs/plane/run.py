@@ -4,8 +4,6 @@ With noise the gradients must be linear as far as the run can get.  The workers'
 1/n of the variance, and the expected error follows from its second moments.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import NamedTuple

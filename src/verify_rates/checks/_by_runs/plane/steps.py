@@ -3,8 +3,6 @@
 The step function gets an array of times, so one reading serves many steps.  Where it branches, the times are split.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple

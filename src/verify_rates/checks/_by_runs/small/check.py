@@ -7,8 +7,6 @@ may have added, so that rounding cannot refute a claim.  A sample refutes only t
 that is never negative.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import replace

@@ -8,8 +8,6 @@ rounding.  Each number n_j that it uses gets an error e_j, and the error of the 
 e_j is a share of the largest n_j so far, plus the change of n_j if every entry of its vectors is a little off.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cached_property
 

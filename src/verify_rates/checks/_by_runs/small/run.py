@@ -1,7 +1,5 @@
 """The left side of a claim after a run on small problems."""
 
-from __future__ import annotations
-
 import functools
 import math
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The words of ``let`` that stand for "for all"."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from itertools import combinations, pairwise, permutations, product

@@ -5,8 +5,6 @@ A choice with indices falls back on ever more general coordinates, and a case st
 Witness files store cases, so the meaning of a coordinate must never change.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cache, lru_cache
 from typing import NamedTuple

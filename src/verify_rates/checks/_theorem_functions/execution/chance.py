@@ -1,7 +1,5 @@
 """The words of ``let`` that draw.  Laws have few outcomes, so that an expectation can be an exact sum."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from functools import partial

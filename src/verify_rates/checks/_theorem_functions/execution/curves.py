@@ -1,7 +1,5 @@
 """Build a curve of a given class from the coordinates of a case."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import lru_cache
 from math import inf

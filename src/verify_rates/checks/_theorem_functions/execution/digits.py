@@ -4,8 +4,6 @@ Whatever still passes through a double is disturbed in its 13th digit.  So a vio
 not repeat, even if it arises in LAPACK or in a constant such as ``2**0.5``.
 """
 
-from __future__ import annotations
-
 import decimal
 import math
 import operator

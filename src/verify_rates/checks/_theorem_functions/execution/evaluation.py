@@ -1,7 +1,5 @@
 """Evaluate a case: call the theorem once for each outcome of chance, and again with the values of E."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence

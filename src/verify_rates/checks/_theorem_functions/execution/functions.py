@@ -3,8 +3,6 @@
 This file is copied into the script of a counterexample, so it may import only NumPy.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable, Iterator
 from functools import cached_property

@@ -3,8 +3,6 @@
 An interval keeps its two ends.  Arb's own midpoint and radius would lose the lower end of exp(-c T) for a huge T.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import operator

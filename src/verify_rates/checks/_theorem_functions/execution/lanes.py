@@ -3,8 +3,6 @@
 ``sample`` and ``subset`` still give one index for each call.  Code that branches on noise raises TypeError.
 """
 
-from __future__ import annotations
-
 import math
 import operator
 import sys

@@ -1,7 +1,5 @@
 """The argument of a theorem.  It adds expectations and statements to the adversary and to chance."""
 
-from __future__ import annotations
-
 import math
 import sys
 from collections.abc import Iterator, Sequence

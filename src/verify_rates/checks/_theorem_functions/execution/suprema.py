@@ -5,8 +5,6 @@ and on each cell the expression is run on symbols.  If it gives c + sum_j (a_j u
 squared gradients do, its maximum has a formula.  Otherwise the estimate stays, as a premise without a proof.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import pairwise, product
 from math import inf, prod

@@ -1,7 +1,5 @@
 """The state of one case, and of one path through its tree of chance."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """The adversary's choices as plain data, and in words."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from itertools import pairwise

@@ -4,8 +4,6 @@ More digits cannot tell: float32, or the guard in ``g / (norm(g) + 1e-12)``, err
 So the case runs again with doubles for the short formats, and with far smaller guards and tolerances.
 """
 
-from __future__ import annotations
-
 import dis
 import itertools
 import sys

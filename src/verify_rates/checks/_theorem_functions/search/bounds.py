@@ -1,7 +1,5 @@
 """Climb towards a violation of a statement with explicit constants."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, replace
 from functools import partial

@@ -1,7 +1,5 @@
 """The only code that may call a statement refuted."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from random import Random

@@ -4,8 +4,6 @@ A climb cannot get there: on the way to an unstable run the ratio first falls, w
 A corner gives each coordinate as factor * scale**power.  We raise the scale, and judge a corner by its growth.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from itertools import product

@@ -3,8 +3,6 @@
 Such a run skips the later assumptions.  So it only proposes a case, and the whole run decides.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """What a search has learnt about a statement, and the verdict that follows."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ left/right shows its own power of s.  For example, tau/T against sqrt(tau)/T gro
 All values are intervals, so rounding can leave a direction open, but cannot make left/right grow.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Find and tune cases in which one term rules a bound, and which need a large constant.  Ladders consist of them."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

@@ -5,8 +5,6 @@ as power laws, and are then tuned again.  If the needed constant stays level, th
 If it rises, the last step is repeated with fresh samples as far as the work allows.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from itertools import count, pairwise

@@ -1,7 +1,5 @@
 """What all searches for one statement share: hill climbing, the records of a pass, and shrinking a violation."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ In a short run, the bound's constant hides them.  But left/right already grows t
 growth, and double the number of steps of the best.  Where the growth ends, we climb the ratio and double again.
 """
 
-from __future__ import annotations
-
 import math
 from itertools import pairwise
 from random import Random

@@ -1,7 +1,5 @@
 """Draw cases, move them, and make them simpler."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from itertools import combinations_with_replacement

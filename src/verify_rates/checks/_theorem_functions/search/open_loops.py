@@ -3,8 +3,6 @@
 It reaches no later statement, so the other searches judge only the runs that converge.
 """
 
-from __future__ import annotations
-
 from verify_rates.checks._theorem_functions.execution.values import read_choices
 from verify_rates.checks._theorem_functions.search import moves
 from verify_rates.checks._theorem_functions.search.findings import Suspicion

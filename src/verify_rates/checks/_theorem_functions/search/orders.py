@@ -4,8 +4,6 @@ No finite run refutes such a constant.  The family is a ray: the number of steps
 For example, if a bound says 1/T^2 where the error is 1/T, each stride multiplies the needed constant by 4.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import replace

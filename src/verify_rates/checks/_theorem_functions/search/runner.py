@@ -1,7 +1,5 @@
 """Run the cases of one theorem, count their work, and tell a mistake in the user's code from an overflow."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import os

@@ -5,8 +5,6 @@ if E X <= m, then prod_k (1 + s (X_k/m - 1)) has a mean of at most 1 for every s
 with a probability of at most LEVEL.  The theorem is run once more, with each E replaced by "at least m".
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from contextlib import suppress

@@ -4,8 +4,6 @@ The search goes in rounds of tasks.  A task starts from what was known before it
 its work.  The results are merged in the order of the tasks, so the answer does not depend on the number of processes.
 """
 
-from __future__ import annotations
-
 import copy
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Prove from the source that the argument of an E is never negative, also on branches that no sample takes."""
 
-from __future__ import annotations
-
 import ast
 import linecache
 from itertools import islice

@@ -3,8 +3,6 @@
 A user's method goes with it as its graphs.  Reading them calls words and arithmetic, and runs no text.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import asdict, replace
 from functools import partial

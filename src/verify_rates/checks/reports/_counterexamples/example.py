@@ -1,7 +1,5 @@
 """What a counterexample consists of, whichever check has found it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple

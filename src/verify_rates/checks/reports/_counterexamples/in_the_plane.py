@@ -1,7 +1,5 @@
 """A counterexample with equal workers in the plane."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 

@@ -1,7 +1,5 @@
 """A counterexample that is the instance of a worst case."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,7 +1,5 @@
 """A counterexample on two parabolas."""
 
-from __future__ import annotations
-
 import math
 from functools import partial
 

@@ -1,7 +1,5 @@
 """A counterexample that is a run on a named problem."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import replace
 from functools import partial

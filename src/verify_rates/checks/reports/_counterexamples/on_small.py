@@ -1,7 +1,5 @@
 """A counterexample with a few unequal workers."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from verify_rates.checks._base.letters import hyper_of

@@ -1,7 +1,5 @@
 """The graphs of a step or a measure as the text of a plain Python function."""
 
-from __future__ import annotations
-
 import ast
 from collections import Counter
 from collections.abc import Mapping, Sequence

@@ -1,7 +1,5 @@
 """The answers of a problem along a run, for a script that has no formula for that problem."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field

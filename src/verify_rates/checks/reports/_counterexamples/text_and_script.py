@@ -1,7 +1,5 @@
 """A counterexample in words, and as a script that needs NumPy alone."""
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The words of a step as the text of plain NumPy functions."""
 
-from __future__ import annotations
-
 from verify_rates.solvers._layouts import ITERATIONS, QUINTIC, TINY
 from verify_rates.solvers._operators.declaration import OPERATORS, BuiltIn
 
