@@ -1,7 +1,8 @@
 """Tuned and proved sweeps, each beside a thrifty NumPy script: python benchmarks/against_plain.py [JOB ...]
 
 Each side runs in a new process, on one core, and its CPU seconds include the imports.  Ours has compiled kernels in its
-cache, but no result.  A script only tunes and measures; it proves nothing, and gives no interval.
+cache, but no result, and it also makes its data frame.  A script only tunes and measures; it proves nothing, and gives
+no interval.
 """
 
 import argparse
@@ -279,6 +280,72 @@ def stale_ours(vr):
     return vr.guarantee(e, over={"tau": [1, 3, 8]})
 
 
+def variates_plain():
+    task = Logistic(27_000, 150, workers=30, lam=0.001, batch=8)
+
+    def models(H, W):
+        shifts = 0  # the control variates, times the learning rate
+        while True:
+            for _ in range(H):
+                W = W - task.moves(W) + shifts
+            mean = W.mean(axis=2, keepdims=True)
+            shifts, W = shifts + (mean - W) / H, mean
+            yield W
+
+    return {H: task.rounds_to(0.01, partial(models, H)) for H in (4, 16)}
+
+
+def variates_ours(vr):
+    problem, data = "logistic(lam=0.001, batch=8)", binary_data(27_000, 150)
+    e = vr.Experiment("scaffold(alpha=1)", problem, data=data, workers=30, target=0.01)
+    return vr.guarantee(e, over={"H": [4, 16]})
+
+
+def random_plain():
+    task = Logistic(24_000, 200, workers=20, lam=0.001, batch=16)
+
+    def models(kept, W):
+        errors = 0
+        while True:
+            errors = errors + task.moves(W)
+            draws = task.gen.random(errors.shape[1:], np.float32)
+            sent = errors * (draws <= np.partition(draws, kept - 1)[..., kept - 1, None])
+            errors -= sent
+            W = W - sent.mean(axis=2, keepdims=True)
+            yield W
+
+    return {kept: task.rounds_to(0.02, partial(models, kept)) for kept in (50, 20, 10)}
+
+
+def random_ours(vr):
+    problem, data = "logistic(lam=0.001, batch=16)", binary_data(24_000, 200)
+    e = vr.Experiment("ef_sgd", problem, data=data, workers=20, compressor="randk:50", target=0.02)
+    return vr.guarantee(e, over={"compressor": ["randk:50", "randk:20", "randk:10"]})
+
+
+def momenta_plain():
+    """Each of three momenta gets a race of its own."""
+
+    def models(task, beta, W):
+        velocity = 0
+        while True:
+            velocity = beta * velocity + (1 - beta) * task.moves(W).mean(axis=2, keepdims=True)
+            W = W - velocity
+            yield W
+
+    def fewest_rounds(workers):
+        task = Logistic(28_800, 170, workers, lam=0.001, batch=8)
+        return min(filter(None, (task.rounds_to(0.005, partial(models, task, beta)) for beta in (0, 0.7, 0.9))))
+
+    return {workers: fewest_rounds(workers) for workers in (16, 48)}
+
+
+def momenta_ours(vr):
+    problem, data = "logistic(lam=0.001, batch=8)", binary_data(28_800, 170)
+    e = vr.Experiment("sgd_momentum", problem, data=data, workers=16, target=0.005)
+    return vr.guarantee(e, over={"workers": [16, 48]})
+
+
 JOBS = {
     "table": (table_plain, table_ours),
     "dense": (dense_plain, dense_ours),
@@ -288,10 +355,13 @@ JOBS = {
     "late": (late_plain, late_ours),
     "sparse": (sparse_plain, sparse_ours),
     "sampled": (sampled_plain, sampled_ours),
-    # These three were chosen before our side of them was first run, and no code was profiled on them.
     "periods": (periods_plain, periods_ours),
     "graphs": (graphs_plain, graphs_ours),
     "stale": (stale_plain, stale_ours),
+    # These three were chosen before our side of them was first run, and no code was profiled on them.
+    "variates": (variates_plain, variates_ours),
+    "random": (random_plain, random_ours),
+    "momenta": (momenta_plain, momenta_ours),
 }
 
 
@@ -304,7 +374,8 @@ def run_side(job, side):
     else:
         import verify_rates as vr
 
-        print(ours(vr))
+        print(answer := ours(vr))
+        answer.to_frame()
     print(time.process_time())
 
 
