@@ -7,12 +7,10 @@ Eigenvalue routines only suggest a bound, and a Cholesky factorisation proves it
 are never copied.  The derivations leave out underflow, which ``_above_underflow`` covers.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -22,8 +20,7 @@ from verify_rates._support.safe_rounding import U, down, gamma, up
 with later():
     from scipy import linalg, sparse
 
-if TYPE_CHECKING:
-    type Matrix = np.ndarray | sparse.csr_array
+type Matrix = np.ndarray | sparse.csr_array
 
 LARGE = 2**20  # stored entries from which data are read in blocks
 BLOCK_ENTRIES, BLOCK_ROWS = 2**18, 256  # BLAS needs so many rows for its full speed

@@ -8,6 +8,7 @@ import pkgutil
 import re
 import sys
 import textwrap
+from annotationlib import Format, get_annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from functools import cached_property
@@ -131,7 +132,7 @@ def _answer_class(function: object) -> type | None:
     if not inspect.isfunction(function):
         return None
     function = inspect.unwrap(function)
-    name = str(function.__annotations__.get("return"))
+    name = get_annotations(function, format=Format.STRING).get("return", "")
     answer = function.__globals__.get(name)
     ours = inspect.isclass(answer) and answer.__module__.startswith("verify_rates.")
     return answer if ours and (name in RESULTS or name not in vr.__all__) else None

@@ -1,10 +1,8 @@
 """Features that are seldom meant as they stand: ids, and columns in units of their own.  And what mends the latter."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
@@ -14,8 +12,7 @@ from verify_rates.problems._data.usage_report import listed
 with later():
     from scipy import sparse
 
-if TYPE_CHECKING:
-    type Rows = np.ndarray | sparse.csr_array
+type Rows = np.ndarray | sparse.csr_array
 
 FEWEST_ROWS = 20  # whose values can tell what a column is
 LARGER = 10  # a raw column's largest entry is so many times that of the smaller columns

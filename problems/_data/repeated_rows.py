@@ -1,14 +1,13 @@
 """Whether test rows repeat the training rows, so that a held-out measure is none."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 import numpy as np
 
-if TYPE_CHECKING:
+from verify_rates._support.lazy_imports import later
+
+with later():
     from verify_rates.problems._data.features import Rows
 
 LEAST_SHARE = 0.05  # of the test rows, beyond those that repeat by chance

@@ -1,14 +1,13 @@
 """Whether test data have the scale of the training data.  Pixels may have been divided by 255 in only one of them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 import numpy as np
 
-if TYPE_CHECKING:
+from verify_rates._support.lazy_imports import later
+
+with later():
     from verify_rates.problems._data.features import Rows
 
 SUSPECT_RATIO = 20

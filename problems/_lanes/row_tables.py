@@ -1,17 +1,18 @@
 """The samples of a problem on the device of an array library.  They move there once, and leave as dense rows."""
 
 from types import ModuleType
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import numpy as np
 from numpy import ndarray
 
 from verify_rates._support.calls import once_for_each_object
+from verify_rates._support.lazy_imports import later
 from verify_rates.problems._data.sharded_problem import Sharded
 from verify_rates.solvers._engine.batch.lanes import is_on_host, is_writable
 from verify_rates.solvers._engine.batched_measures import LinearModel
 
-if TYPE_CHECKING:
+with later():
     from scipy.sparse import csr_array
 
 DENSE_ON_DEVICE = 2**27  # entries of sparse data that are stored as dense rows

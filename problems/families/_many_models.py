@@ -4,17 +4,16 @@ A product of the data with one vector waits for the memory.  So each block of ro
 the processor's cache.  Values and exact gradients agree with the problem's own up to rounding.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 import numpy as np
 
-if TYPE_CHECKING:
+from verify_rates._support.lazy_imports import later
+
+with later():
     from scipy.sparse import csc_array, csr_array
 
 ROWS_AT_ONCE = 512  # their margins at 64 points stay in the cache

@@ -8,16 +8,14 @@ which is a mean of one nonnegative term for each row.  The sample's own divergen
 error is about 3 %, however small the gap is, whereas the sample's plain loss would drown a small gap in its noise.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.problems.families._many_models import OfMargins, RowBlocks
 
-if TYPE_CHECKING:
+with later():
     from collections.abc import Callable
 
 SAMPLED_ROWS = 8192

@@ -11,13 +11,11 @@ the result u' of any other call.
 ``proofs_check/scripts/of_operators.py`` proves the inequalities.  Importing this module registers the operations.
 """
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from fractions import Fraction
 from types import ModuleType
-from typing import TYPE_CHECKING, ClassVar
+from typing import ClassVar
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
@@ -30,11 +28,10 @@ from verify_rates.solvers.words import World
 
 with later():
     import numpy as np
+    from numpy import ndarray
 
     from verify_rates.solvers import _layouts as layouts
 
-if TYPE_CHECKING:
-    from numpy import ndarray
 
 BEND = Fraction(3003, 10000)  # at least the largest s - s^2/sqrt(s^2 + 1)
 # Five steps of Muon's quintic send s in [0, 1] to p in [0, QUINTIC_MOST], where s (QUINTIC_LEAST - p) <= QUINTIC_LOSS.

@@ -7,15 +7,13 @@ of the operators whose inequalities are proved.  A "reading" is any way to carry
 line.
 """
 
-from __future__ import annotations
-
 from annotationlib import Format, get_annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import Field, dataclass, field, fields
 from fractions import Fraction
 from functools import cached_property, lru_cache
 from types import ModuleType
-from typing import TYPE_CHECKING, ClassVar, NamedTuple, SupportsFloat, cast
+from typing import ClassVar, NamedTuple, SupportsFloat, cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.signatures import signature_of
@@ -25,10 +23,9 @@ from verify_rates.solvers.words import C, N, V, World
 
 with later():
     import numpy as np
-
-if TYPE_CHECKING:
     from numpy import ndarray
     from numpy.random import Generator
+
 
 DENSE_BITS = 32  # of an entry
 TOOL_FIELDS = ("d", "xp", "rng")

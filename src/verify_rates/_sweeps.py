@@ -1,7 +1,5 @@
 """``vr.sweep``: one analysis at every point of a grid.  Finished points are kept, so that a stopped sweep goes on."""
 
-from __future__ import annotations
-
 import inspect
 import itertools
 import math
@@ -10,7 +8,7 @@ import re
 import time
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, cast, get_type_hints
+from typing import Any, NamedTuple, cast, get_type_hints
 
 import numpy as np
 from joblib import cpu_count
@@ -42,11 +40,10 @@ with later():
     from verify_rates.problems._digest import fingerprint_of
     from verify_rates.problems.base import FAMILIES
     from verify_rates.solvers._engine.engine_choice import one_of_many
-    from verify_rates.theory._lyapunov.schedules import answer as scheduled
-
-if TYPE_CHECKING:
     from verify_rates.theory._lyapunov.answers import Answer
     from verify_rates.theory._lyapunov.rate_result import Rate
+    from verify_rates.theory._lyapunov.schedules import answer as scheduled
+
 
 MEASURES = ("worst-case", "rate", "contraction", "simulate")
 OF_A_RATE = ("factor", "constant", "offset", "floor")  # further columns

@@ -4,17 +4,16 @@
 # ``later()``, so here the slow imports stand inside the functions.
 # ruff: noqa: PLC0415
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.checks.reports.report import Report
 
 

@@ -5,6 +5,7 @@ import re
 import subprocess
 import sys
 import textwrap
+from annotationlib import Format, get_annotations
 from pathlib import Path
 
 import verify_rates as vr
@@ -25,7 +26,8 @@ OF_GRIDS = {  # the arguments with which a function returns Histories
 
 def argument(parameter, is_first_by_name):
     stars = {parameter.VAR_POSITIONAL: "*", parameter.VAR_KEYWORD: "**"}.get(parameter.kind, "*, " * is_first_by_name)
-    annotation = parameter.annotation if PLAIN.fullmatch(str(parameter.annotation)) else "object"
+    written = re.sub(r"\w+\.", "", inspect.formatannotation(parameter.annotation))
+    annotation = written if PLAIN.fullmatch(written) else "object"
     return f"{stars}{parameter.name}: {annotation}" + ("" if parameter.default is parameter.empty else " = ...")
 
 
@@ -33,7 +35,7 @@ def definition(name, imports):
     """A function that reads texts, with the arguments that the reading adds."""
     function = getattr(vr, name)
     signature, scope = inspect.signature(function), inspect.unwrap(function).__globals__
-    result = str(signature.return_annotation)
+    result = get_annotations(inspect.unwrap(function), format=Format.STRING).get("return", "")
     if inspect.isclass(kind := scope.get(result)) and kind.__module__.startswith("verify_rates."):
         if result not in vr.__all__:
             imports.add(f"from {kind.__module__} import {result}")

@@ -7,13 +7,11 @@ mean counts, D, the values of the hyper-parameters and every assumed constant.
 The classes of the functions stay those of the question.  A certificate may state wider ones, as for ``mu = L``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
 from decimal import ROUND_FLOOR
 from fractions import Fraction
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from verify_rates._support import progress
 from verify_rates._support.lazy_imports import later
@@ -27,12 +25,10 @@ from verify_rates.theory._symbolic.assumptions.statement import Statement
 from verify_rates.theory._symbolic.assumptions.table import CONSTANTS, ROWS
 from verify_rates.theory._symbolic.vectors.records import PlainData
 
-if TYPE_CHECKING:
-    from verify_rates.proofs_check._checker.sentence import Accepted
-
 with later():
     from verify_rates.proofs_check import checker
     from verify_rates.proofs_check._checker.check import accepted
+    from verify_rates.proofs_check._checker.sentence import Accepted
     from verify_rates.proofs_check._writers import fields
     from verify_rates.proofs_check._writers.rates import written_rate
     from verify_rates.proofs_check._writers.schedules import written_schedule

@@ -1,7 +1,5 @@
 """Bandwidth and latency over time: read from files, or made by models."""
 
-from __future__ import annotations
-
 import math
 import os
 import re
@@ -13,11 +11,12 @@ from functools import cached_property
 from inspect import Parameter, signature
 from itertools import accumulate, groupby, pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, TypeGuard, Unpack
+from typing import Any, NamedTuple, TypeGuard, Unpack
 
 import numpy as np
 
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.outputs import write_file
 from verify_rates._support.plain_data import Plain
 from verify_rates._support.textfiles import Text, read_text
@@ -38,7 +37,7 @@ from verify_rates.theory._measurements.tables import (
 )
 from verify_rates.theory._notation import units
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
     from pandas import DataFrame
 

@@ -6,15 +6,13 @@ The seconds come from the steady state of the time line; a real run adds at most
 including indices.
 """
 
-from __future__ import annotations
-
 import itertools
 import math
 import numbers
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import Any, Unpack
 
 import numpy as np
 import sympy as sp
@@ -58,13 +56,13 @@ from verify_rates.theory._timeline.transports import TRANSPORTS, UPLOADS
 from verify_rates.theory.claims import Claim, _is_about, _refuse_namesake, claims
 
 with later():
+    from matplotlib.figure import Figure
+
     from verify_rates.problems import get_problem
     from verify_rates.problems._minimisers import distance_bound
     from verify_rates.solvers._scaled_losses import with_equal_workers
     from verify_rates.theory._planning.problems import require_covered, require_plannable, require_true_letters
 
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
 
 USUAL_METHOD = _BuiltIn("dd_ef_sgd")
 MOST_STEPS = 2.0**50  # counted exactly in double precision

@@ -5,17 +5,16 @@ point are lower bounds for the slower ones.  At each point, the choice with the 
 has its price already.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import repeat
 from pathlib import Path
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
 import numpy as np
 
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._notation import units
 from verify_rates.theory._notation.result_base import Told
@@ -23,7 +22,7 @@ from verify_rates.theory._planning.choice import UNREACHED, Choices, by_share, c
 from verify_rates.theory._planning.ranges import at_the_edge, mildest
 from verify_rates.theory._time_complexity.step_price import Network
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
 
 Values = float | str | Sequence[float | str] | None  # of one axis

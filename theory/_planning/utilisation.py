@@ -7,8 +7,6 @@ finds the least H for a share of 90 % and of 100 %, and advises one way to excha
 exchange of ``torch_optimizer``, so that it can be run.  The table is for the collective that the user has named.
 """
 
-from __future__ import annotations
-
 import math
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
@@ -17,11 +15,12 @@ from decimal import ROUND_FLOOR
 from functools import cache, partial
 from itertools import pairwise, permutations
 from pathlib import Path
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
 import numpy as np
 
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.screen import COLUMNS, Table, paragraphs, wrapped
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.theory._notation import units
@@ -35,7 +34,7 @@ from verify_rates.theory._timeline.exchange import table, workers_of_a_region
 from verify_rates.theory._timeline.transports import DIRECT, TRANSPORTS
 from verify_rates.theory._timeline.wire_formats import WIRE_DTYPES, wire_bits
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
 
 HALF = 16  # bits; a model with longer numbers is also timed with these

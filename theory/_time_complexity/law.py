@@ -9,18 +9,17 @@ steps H, the delay tau, and the share delta that a message keeps.  Gradient desc
 limit.  ``promise`` does so for one set of values.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 import sympy as sp
 from numpy.typing import ArrayLike
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, symbol
@@ -28,7 +27,7 @@ from verify_rates.theory._notation.symbols import parse
 from verify_rates.theory._timeline.symbolic_round import LEAST
 from verify_rates.theory._timeline.tasks.periods import constants, costs_at, period_steps, words_used
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem
     from verify_rates.theory.claims import Claim
 

@@ -1,14 +1,14 @@
 """The types of the arguments that describe a network."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from fractions import Fraction
 from os import PathLike
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-if TYPE_CHECKING:
+from verify_rates._support.lazy_imports import later
+
+with later():
     import networkx as nx
     import numpy as np
 

@@ -10,14 +10,12 @@ In the long run a round takes
 a gradient, T_tx for the bytes of a transfer (its "load"), and lat for the latency.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
-from typing import TYPE_CHECKING
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
 from verify_rates.theory._notation.units import with_prefix
 from verify_rates.theory._timeline import formulas
@@ -29,7 +27,7 @@ from verify_rates.theory._timeline.tasks.rounds import Task, task_names
 from verify_rates.theory._timeline.tasks.simulate import Cost
 from verify_rates.theory._timeline.transports import GLOO, GLOO_THREADS
 
-if TYPE_CHECKING:
+with later():
     from sympy import Expr
 
 Names = dict[str, Number]  # how often every cost occurs

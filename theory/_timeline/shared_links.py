@@ -5,17 +5,16 @@ formula.  ``shared_time_line`` simulates the tasks of 64 rounds, and doubles tha
 repeat.  If they have not done so after 1024 rounds, it takes the mean over the second half.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import Any, Unpack
 
 import numpy as np
 
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._step_inspection import check_kinds
 from verify_rates.solvers.method import Method
@@ -28,7 +27,7 @@ from verify_rates.theory._timeline.tasks.rounds import Task
 from verify_rates.theory._timeline.tasks.simulate import Event
 from verify_rates.theory._timeline.tasks.transfers import Transfer, play_fair
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
 
 RULE = "transfers under way share the link equally; a result arrives a latency after its last byte"

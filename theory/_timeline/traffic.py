@@ -6,12 +6,10 @@ probability.  ``message_of`` gives the bits of one message, and ``_summed`` adds
 worker receives.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable, Mapping
 from dataclasses import asdict, dataclass, replace
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 import numpy as np
 
@@ -46,6 +44,8 @@ with later():
     from verify_rates.solvers._start_and_rounds import possible_words
     from verify_rates.solvers._tensors import read_shapes
     from verify_rates.solvers.compressors import _of_each_link, get_compressor
+    from verify_rates.solvers.compressors._two_way import TwoWay
+    from verify_rates.solvers.compressors.base import BaseCompressor
     from verify_rates.solvers.topologies import get_topology
     from verify_rates.theory._timeline.coins import begin, explore
     from verify_rates.theory._timeline.line import rounds_of
@@ -54,9 +54,6 @@ with later():
     from verify_rates.theory._timeline.participation.rule import read_rule, rule_in
     from verify_rates.theory._timeline.participation.synchronous import spaced_counts
 
-if TYPE_CHECKING:
-    from verify_rates.solvers.compressors._two_way import TwoWay
-    from verify_rates.solvers.compressors.base import BaseCompressor
 
 MANY_BITS = 1e6  # from here on, an amount is also shown with a prefix
 AMONG_PEERS = (

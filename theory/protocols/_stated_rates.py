@@ -1,20 +1,16 @@
 """A bound of ours for given parameter values, as a claim of a paper.  ``rate`` proves it again at every check."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.theory.claims import Bounded
 from verify_rates.theory.protocols.evidence import Found
 
-if TYPE_CHECKING:
-    from verify_rates.solvers.method import Method
-
 with later():
+    from verify_rates.solvers.method import Method
     from verify_rates.theory._lyapunov.rate import rate
 
 OF_A_RATE: dict[str, Any] = {"kind": "table", "covers": "numbers"}  # the record of such a claim

@@ -8,10 +8,10 @@ import warnings
 from collections.abc import Sequence
 from functools import partial
 from types import ModuleType
-from typing import TYPE_CHECKING
 
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.batch.array_stepper import ArrayStepper
 from verify_rates.solvers._engine.batch.lanes import Stepper
 from verify_rates.solvers._engine.batch.records import NewStepper
@@ -21,7 +21,7 @@ from verify_rates.solvers._engine.fused.obstacles import obstacle
 from verify_rates.solvers._engine.fused.stepper import FusedStepper
 from verify_rates.solvers._engine.plan import Plan, Seed
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.solvers._engine.fused.cuda import Kernel
 
 FEWEST_STEPS = 3  # of the check, beyond the delay

@@ -7,13 +7,13 @@ sample at each position.  The passes are those of ``Passes``.
 import functools
 from collections.abc import Callable
 from types import ModuleType
-from typing import TYPE_CHECKING
 
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.fused.sizes import MOST_THREADS, Pointer, Sizes
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.solvers._engine.fused.cuda import Kernel
 
 # Those of SplitMix64.

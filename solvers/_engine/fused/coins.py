@@ -6,13 +6,13 @@ A generator has ``stride`` draws, of which this step takes those from ``first`` 
 
 import functools
 from types import ModuleType
-from typing import TYPE_CHECKING
 
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.fused.sizes import WARP, Pointer
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.solvers._engine.fused.cuda import Kernel
 
 

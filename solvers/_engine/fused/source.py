@@ -12,10 +12,11 @@ import hashlib
 import linecache
 from collections.abc import Iterable, Iterator, Mapping
 from types import ModuleType
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.fused.batches import pick_function
 from verify_rates.solvers._engine.fused.gradients import gradient_function
 from verify_rates.solvers._engine.fused.messages import gossip_function, mean_function
@@ -24,7 +25,7 @@ from verify_rates.solvers._engine.fused.phases import Loop, Phase
 from verify_rates.solvers._engine.fused.sizes import Sizes, parts
 from verify_rates.solvers._engine.fused.top_k import top_k_function
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.solvers._engine.fused.cuda import Kernel
 
 FLAT_THREADS = 128

@@ -7,10 +7,11 @@ all its draws at once, and then runs its launches.  A window that has occurred b
 import copy
 from collections.abc import Callable, Sequence
 from types import ModuleType
-from typing import TYPE_CHECKING, NamedTuple, Self, cast
+from typing import NamedTuple, Self, cast
 
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.fused.batches import shuffle_kernel
 from verify_rates.solvers._engine.fused.coins import choose_kernel, toss_kernel
 from verify_rates.solvers._engine.fused.job_data import job_data
@@ -35,7 +36,7 @@ from verify_rates.solvers._engine.passes import order_words
 from verify_rates.solvers._engine.plan import Plan, Seed, generators
 from verify_rates.solvers._tracing.graph import Graph
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.solvers._engine.fused.cuda import Argument, Kernel
 
 _USUAL_WINDOW, _LONGEST_WINDOW = 256, 2**14  # steps

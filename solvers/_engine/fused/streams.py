@@ -7,14 +7,14 @@ and each thread can jump to its own draws.  A number of 128 bits is a pair of a 
 import functools
 from collections.abc import Sequence
 from types import ModuleType
-from typing import TYPE_CHECKING
 
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._engine.fused.sizes import MOST_THREADS, WARP, Pointer
 from verify_rates.solvers._engine.plan import Generators
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.solvers._engine.fused.cuda import Kernel
 
 _MULTIPLIER = 0x2360ED051FC65DA44385DF649FCCF645

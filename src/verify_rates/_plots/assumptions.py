@@ -1,18 +1,16 @@
 """The constants that were measured along a run, and its learning rate beside the theorem's limit."""
 
-from __future__ import annotations
-
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import numpy as np
 from matplotlib.figure import Figure
 
 from verify_rates._plots import canvas, venue_styles
 from verify_rates._plots.history import check_format
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import no_formula
 
-if TYPE_CHECKING:
+with later():
     from verify_rates._job.guarantees.measured.constants import MeasuredAssumptions
 
 PANELS = {  # with the columns that each shows, and their labels

@@ -1,11 +1,9 @@
 """The second figure of a comparison: the exponents, and the gap between the bounds and the tuned runs."""
 
-from __future__ import annotations
-
 import itertools
 import math
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from matplotlib.axes import Axes
 from matplotlib.figure import Figure
@@ -20,10 +18,11 @@ from verify_rates._job.pricing.number_formats import format_number, format_quant
 from verify_rates._plots import canvas
 from verify_rates._plots.canvas import new_figure
 from verify_rates._plots.curves.colours import BLACK, COLOURS
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import Unsupported
 
-if TYPE_CHECKING:
+with later():
     from verify_rates._job.compare.answer.comparison import Comparison
 
 LINE_HEIGHT = 0.17  # inches of one exponent or bar

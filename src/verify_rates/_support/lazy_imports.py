@@ -5,7 +5,8 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from importlib import import_module
-from typing import Any
+from types import GenericAlias
+from typing import Any, Union
 
 
 class _Later:
@@ -34,6 +35,8 @@ class _Later:
     def __getattr__(self, name: str) -> object:
         if name == "__wrapped__":  # doctest and inspect ask every global of a file for it
             raise AttributeError(name)
+        if sys._getframe(1).f_code.co_name == "__annotate__":  # as in `x: np.ndarray`; see below
+            return _Later({}, repr(self), name)
         return getattr(self._real(), name)
 
     def __call__(self, *args: object, **kwargs: object) -> object:
@@ -45,6 +48,20 @@ class _Later:
 
     def __instancecheck__(self, thing: object) -> bool:
         return isinstance(thing, self._real())
+
+    # Annotations are evaluated when a dataclass is made or a signature is read.  Neither needs the import.
+
+    def __or__(self, other: object) -> object:
+        return Union[self, other]  # noqa: UP007
+
+    def __ror__(self, other: object) -> object:
+        return Union[other, self]  # noqa: UP007
+
+    def __getitem__(self, arguments: object) -> object:
+        return GenericAlias(self, arguments)  # type: ignore[arg-type]
+
+    def __repr__(self) -> str:
+        return f"{self._module}.{self._name}".rstrip(".")
 
 
 class _Names:
@@ -64,7 +81,8 @@ class _Names:
 def later() -> Iterator[None]:
     """Imports under ``with later():`` at the top of a file are made when their names are first used.
 
-    They may name modules, functions and classes.  A placeholder can be called, and asked for attributes and instances.
+    They may name modules, functions and classes.  A placeholder can be called, asked for attributes and instances,
+    and named in annotations.
     For anything else, such as a constant or an ``except`` clause, import the module and write ``module.name``.
     A missing package raises ImportError at the first use.
 
@@ -72,6 +90,14 @@ def later() -> Iterator[None]:
     ...     from fractions import Fraction
     >>> Fraction(1, 2)
     Fraction(1, 2)
+
+    An annotation imports nothing:
+
+    >>> with later():
+    ...     import missing
+    >>> def halve(x: missing.Number | None): ...
+    >>> halve.__annotations__
+    {'x': missing.Number | None}
     """
     file = sys._getframe(2).f_globals
     usual = builtins.__import__

@@ -1,13 +1,12 @@
 """What all tables of text share, whether they hold samples or measurements: their separator and their numbers."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:  # the command's help reads numbers, but no files
+from verify_rates._support.lazy_imports import later
+
+with later():  # the command's help reads numbers, but no files
     from verify_rates._support.textfiles import Text
 
 TITLE_ROWS = 50  # the header must be within this many rows

@@ -3,17 +3,16 @@
 A result names no picture and no page.  The ``__init__.py`` of ``_plots/`` and of ``_pages/`` list who shows what.
 """
 
-from __future__ import annotations
-
 import html
 from collections.abc import Callable, Mapping, Sequence
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Protocol, TypedDict, Unpack
+from typing import Protocol, TypedDict, Unpack
 
 from verify_rates._support.calls import public_call
+from verify_rates._support.lazy_imports import later
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.axes import Axes
     from matplotlib.figure import Figure
     from matplotlib.typing import ColorType

@@ -1,11 +1,8 @@
 """``vr.torch_optimizer``.  This file loads without PyTorch."""
 
-from __future__ import annotations
-
 import importlib.util
 import os
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._training.coverage import obstacle_to_training
@@ -16,13 +13,11 @@ from verify_rates.solvers.method import Method, _checked, get_method
 from verify_rates.theory._notation import units
 
 with later():
+    import torch
     from torch import distributed
+    from torch.optim.optimizer import ParamsT
 
     from verify_rates._training import optimizer, settings
-
-if TYPE_CHECKING:
-    import torch
-    from torch.optim.optimizer import ParamsT
 
 
 def torch_optimizer(

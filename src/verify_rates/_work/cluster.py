@@ -1,7 +1,5 @@
 """Run tasks on a dask cluster, and say in one sentence why a cluster cannot do them."""
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import os
@@ -11,7 +9,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import CancelledError
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
-from typing import TYPE_CHECKING
 
 from verify_rates._support.extras import optional
 from verify_rates._support.lazy_imports import later
@@ -20,9 +17,8 @@ from verify_rates.solvers._caching.code_digests import package_digest, versions
 
 with later():
     import distributed
-
-if TYPE_CHECKING:
     from distributed.deploy import Cluster
+
 
 type Scheduler = str | distributed.Client | Cluster | None
 

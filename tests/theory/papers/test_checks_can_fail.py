@@ -108,7 +108,7 @@ def changes(module, name):
     for each, function in functions.items():
         for i in reversed(range(len(list(changeable(body(function)))))):
             setattr(*list(changeable(tree := body(function)))[i])
-            exec("from __future__ import annotations\n" + ast.unparse(tree), function.__globals__, made := {})
+            exec(ast.unparse(tree), function.__globals__, made := {})
             yield each, made[each]
 
 

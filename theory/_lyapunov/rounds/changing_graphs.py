@@ -12,13 +12,10 @@ the next.  Neither matrix alone contracts all deviations, but the window of both
 the window.  Both compute in doubles, and round outwards.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping
 from fractions import Fraction
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -28,13 +25,11 @@ from verify_rates.solvers._step_inspection import gossips_before
 from verify_rates.theory._symbolic.vectors.rationals import finite_number
 from verify_rates.theory._worst_case.question import Question
 
-if TYPE_CHECKING:
-    from verify_rates.solvers.topologies.switching import Switching
-
 with later():
     import scipy.linalg
 
     from verify_rates.solvers.topologies import get_topology
+    from verify_rates.solvers.topologies.switching import Switching
 
 EXACT_DIGITS = 12  # of an eigenvalue in doubles
 SHOWN_DIGITS = 6  # after the point; the constants are rounded outwards to these

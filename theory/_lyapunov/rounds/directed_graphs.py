@@ -4,12 +4,9 @@
 gives the question the verified constants of just these (``graph_constants.py``).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from fractions import Fraction
 from functools import lru_cache
-from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -21,11 +18,8 @@ from verify_rates.theory._symbolic.assumptions.setting import Directed
 from verify_rates.theory._symbolic.scripts.script import Word
 from verify_rates.theory._worst_case.question import Question
 
-if TYPE_CHECKING:
-    from verify_rates.solvers.topologies import directed_graphs
-
 with later():
-    from verify_rates.solvers.topologies import get_topology
+    from verify_rates.solvers.topologies import directed_graphs, get_topology
     from verify_rates.theory._lyapunov.rounds import graph_constants
 
 KEPT_GRAPHS = 8  # a tuned step size asks its question many times

@@ -1,12 +1,9 @@
 """The answer of :func:`verify_rates.rate` for a step that changes with t."""
 
-from __future__ import annotations
-
 import bisect
 import math
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
-from typing import TYPE_CHECKING
 
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import shown
@@ -22,14 +19,10 @@ from verify_rates.theory._symbolic.vectors.records import PlainData
 from verify_rates.theory._typeset.text import Latex
 from verify_rates.theory._typeset.theorems import require_bound
 
-if TYPE_CHECKING:
-    from verify_rates.theory._lyapunov.schedules.page import Term
-    from verify_rates.theory._lyapunov.schedules.search import ScheduleProof
-    from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
-
 with later():
-    from verify_rates.theory._lyapunov.schedules.page import page_of
-    from verify_rates.theory._lyapunov.state_theorem.answer import decreasing_formula
+    from verify_rates.theory._lyapunov.schedules.page import Term, page_of
+    from verify_rates.theory._lyapunov.schedules.search import ScheduleProof
+    from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula, decreasing_formula
 
 MAX_ROUNDS = 2**62  # beyond them, a target counts as out of reach
 

@@ -10,13 +10,11 @@ its *trace*, changes from round to round (``_laws``), and refuses any other chan
 whose first round is round k.
 """
 
-from __future__ import annotations
-
 import enum
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
-from typing import TYPE_CHECKING, Protocol, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
@@ -28,13 +26,10 @@ from verify_rates.theory._symbolic.interpreters.steps import at_exact
 from verify_rates.theory._symbolic.vectors.records import Hyper, State
 from verify_rates.theory._worst_case.question import Question
 
-if TYPE_CHECKING:
-    from verify_rates.theory._lyapunov.prove_theorem.scalars import Scalar
-
 with later():
     import sympy as sp
 
-    from verify_rates.theory._lyapunov.prove_theorem.scalars import scalar_of, variables
+    from verify_rates.theory._lyapunov.prove_theorem.scalars import Scalar, scalar_of, variables
     from verify_rates.theory._lyapunov.schedules.numbers import require_divisor, require_numbers
 
 LATER_ROUNDS = (1, 2, 3, 10**6)  # in which a user's function is compared with its trace too

@@ -12,12 +12,10 @@ zeta2_star on the workers' mean squared gradient at x*.  A compressor C is known
 a mean and a deviation for all, as a given mixing matrix needs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from fractions import Fraction
-from typing import TYPE_CHECKING, NamedTuple, SupportsFloat, cast
+from typing import NamedTuple, SupportsFloat, cast
 
 import numpy as np
 
@@ -40,12 +38,10 @@ from verify_rates.theory._symbolic.vectors.rationals import (
 )
 from verify_rates.theory._symbolic.vectors.records import Hyper, delay_of
 
-if TYPE_CHECKING:
-    from verify_rates.solvers.oracle import Compressor
-
 with later():
     from verify_rates.solvers.compressors import get_compressor
     from verify_rates.solvers.compressors._two_way import two_way
+    from verify_rates.solvers.oracle import Compressor
 
 MAX_L = 1e100  # in double precision, with room for its powers
 MAX_DELAY = 10_000

@@ -5,13 +5,12 @@ A rule takes the points x and the gradients g, one row a point, and ``kappa = mu
 Below, ``dx = x_i - x_j`` and ``dg = g_i - g_j``.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from fractions import Fraction
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:  # listing the classes must load no library
+from verify_rates._support.lazy_imports import later
+
+with later():  # listing the classes must load no library
     import numpy as np
 
 type Rows = np.ndarray  # (points, dimension) of doubles, fractions or python-flint's balls

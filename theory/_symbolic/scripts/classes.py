@@ -14,20 +14,19 @@ class's rule on formal vectors (``_read``).  Adding the inequalities of (i, j) a
 problem lacks for a proof in fractions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from fractions import Fraction
 from functools import cache
-from typing import TYPE_CHECKING, NamedTuple, cast
+from typing import NamedTuple, cast
 
+from verify_rates._support.lazy_imports import later
 from verify_rates.solvers.words import of_each_worker
 from verify_rates.theory._symbolic.assumptions.classes import Linear, get_class
 from verify_rates.theory._symbolic.assumptions.interpolation import Rule
 from verify_rates.theory._symbolic.assumptions.setting import Setting, Term
 from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Vec
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.theory._symbolic.assumptions.interpolation import Rows
 
 SMOOTH_CLASSES = ("smooth_strongly_convex", "smooth")

@@ -5,8 +5,6 @@ Terms that cancel on paper must cancel in a proof, although a double such as 0.1
 ``literal`` does that for a constant in a step, and also undoes the rounding of a difference such as ``1 - 0.99``.
 """
 
-from __future__ import annotations
-
 import math
 import numbers
 from collections.abc import Callable
@@ -14,17 +12,15 @@ from contextlib import AbstractContextManager, suppress
 from contextvars import ContextVar
 from fractions import Fraction
 from functools import lru_cache
-from typing import TYPE_CHECKING, Any, SupportsFloat, SupportsIndex, cast
+from typing import Any, SupportsFloat, SupportsIndex, cast
 
 from verify_rates._support.calls import while_set
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, is_truth, quoted
 
-if TYPE_CHECKING:
-    from numpy.typing import DTypeLike
-
 with later():
     import numpy as np
+    from numpy.typing import DTypeLike
 
 ZERO = Fraction(0)
 ONE = Fraction(1)

@@ -1,12 +1,10 @@
 """``collective``: the time, critical path and closed form of a collective, from its point-to-point transfers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import Any, Unpack
 
 import numpy as np
 
@@ -24,11 +22,11 @@ from verify_rates.theory._timeline.tasks.simulate import Event
 from verify_rates.theory._timeline.tasks.transfers import RULES, Sent, critical, latency_on
 
 with later():
-    from verify_rates.theory._timeline.tasks.chrome import write
-
-if TYPE_CHECKING:
     from matplotlib.figure import Figure
     from sympy import Expr
+
+    from verify_rates.theory._timeline.tasks.chrome import write
+
 
 TERMS = (
     "algbw is size/seconds. busbw rescales it, as nccl-tests does, for comparison with a link's bandwidth.\n"

@@ -8,8 +8,6 @@ Times are numbers, dates or times of day.  A table may come as JSON, as do the t
 ``spells.py`` reads.  The clients are sorted by their names.
 """
 
-from __future__ import annotations
-
 import csv
 import io
 import json
@@ -20,10 +18,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from datetime import timedelta
 from itertools import pairwise
 from pathlib import Path
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 import numpy as np
 
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.tables import TITLE_ROWS, first_lines, separator_of
 from verify_rates._support.textfiles import Text, read_text
 from verify_rates.errors import UsageError
@@ -33,7 +32,7 @@ from verify_rates.theory._measurements.tables import Column, body, decimal_mark,
 from verify_rates.theory._notation import units
 from verify_rates.theory._timeline.participation.spells import Spells, of_fedscale, of_skypilot, while_on
 
-if TYPE_CHECKING:
+with later():
     from pandas import DataFrame
 
 WHAT = "table of on and off times"
@@ -188,9 +187,9 @@ class _Reader:
         if len(states) < len(places):
             raise UsageError(f"two columns of {self._file.path} have the same name; each client has one.")
         times = self._times([time], [range(len(self._rows))])
-        for earlier, later in pairwise(np.argsort(times, kind="stable")):
-            if times[earlier] == times[later]:
-                raise self._file.fault(self._rows[later][0], "an earlier row has this time too.")
+        for earlier, following in pairwise(np.argsort(times, kind="stable")):
+            if times[earlier] == times[following]:
+                raise self._file.fault(self._rows[following][0], "an earlier row has this time too.")
         moments = np.sort(times)
         last = 2 * moments[-1] - moments[-2:][0]  # the last row lasts as long as the one before it
         return self._checked({name: while_on(times, own, last) for name, own in states.items()}, moments[0], last)

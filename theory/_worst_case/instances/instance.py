@@ -6,17 +6,16 @@ operation (*word*), such as ``grad``, from the record, and returns the measure. 
 any solver.  ``function`` extends a worker's points to a function that can be evaluated anywhere.
 """
 
-from __future__ import annotations
-
 import json
 from copy import deepcopy
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import Any, Unpack
 
 import numpy as np
 
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers._hyper.client_optimiser import for_client
 from verify_rates.solvers.measures import get_measure
@@ -33,7 +32,7 @@ from verify_rates.theory._worst_case.instances.recording import Recording
 from verify_rates.theory._worst_case.instances.replay import ReplayWorld
 from verify_rates.theory._worst_case.instances.unpacking import numbers_of
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
 
 REQUIRED_FIELDS = ("statement", "start", "optimum", "points", "answers", "f_star", "value")

@@ -1,20 +1,19 @@
 """The results of ``explain()``, as plain data with their text."""
 
-from __future__ import annotations
-
 import math
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain
 from verify_rates._support.screen import paragraphs, wrapped
 from verify_rates._support.significant_digits import round_to_digits
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
 
 CAVEAT = (

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from verify_rates._arguments.spellings import joined
 from verify_rates._job.experiment.problem_changes import sharing_problems
@@ -17,11 +17,8 @@ from verify_rates._support.progress import shown
 from verify_rates.errors import UsageError
 from verify_rates.solvers.method import Method
 
-if TYPE_CHECKING:
-    from verify_rates._work.cluster import Scheduler
-
 with later():
-    from verify_rates._work.cluster import address_of
+    from verify_rates._work.cluster import Scheduler, address_of
 
 OF_THE_ENGINE = (
     "jobs",

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -12,11 +11,9 @@ from verify_rates._job.grids.records import COSTS
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
 
-if TYPE_CHECKING:
-    from pandas import DataFrame
-
 with later():
     import pandas as pd
+    from pandas import DataFrame
 
 type Columns = dict[str, np.ndarray]
 

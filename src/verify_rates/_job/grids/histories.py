@@ -2,7 +2,7 @@
 
 from collections.abc import ItemsView, Iterator, Mapping, Sequence, ValuesView
 from pathlib import Path
-from typing import TYPE_CHECKING, SupportsIndex, Unpack
+from typing import SupportsIndex, Unpack
 
 import numpy as np
 
@@ -20,12 +20,11 @@ from verify_rates.errors import UsageError
 from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.solvers._engine.history import History
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
     from pandas import DataFrame
     from pandas.io.formats.style import Styler
 
-with later():
     from verify_rates._job.grids.styler import style_table
 
 

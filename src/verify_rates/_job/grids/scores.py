@@ -3,7 +3,6 @@
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -12,9 +11,10 @@ from verify_rates._job.grids.frames import columns_of_records, join_cells
 from verify_rates._job.grids.members import Member
 from verify_rates._job.grids.records import Records
 from verify_rates._job.grids.statistics import Statistic, read_statistic
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, real
 
-if TYPE_CHECKING:
+with later():
     from pandas import DataFrame
 
 FEWEST_RECORDS, GROWTH = 4, 1.25  # between two looks at runs that may have reached their target

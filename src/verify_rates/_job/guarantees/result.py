@@ -1,7 +1,5 @@
 """The results of ``vr.guarantee`` as a user gets them: the ``findings``, with their texts, tables and figures."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import fields
@@ -20,18 +18,12 @@ from verify_rates._support.plain_data import Plain, plain
 from verify_rates.solvers._caching.packed_result import Packed
 from verify_rates.theory._notation.result_base import Told
 
-if TYPE_CHECKING:
+with later():
+    import pandas as pd
     from matplotlib.figure import Figure
     from pandas import DataFrame
 
     from verify_rates._job.experiment.explained_times import Explanation, Explanations
-    from verify_rates._job.race.text import Race
-    from verify_rates.theory._typeset.captions import Caption
-    from verify_rates.theory._typeset.text import Latex
-
-with later():
-    import pandas as pd
-
     from verify_rates._job.guarantees.curves import run_covered
     from verify_rates._job.guarantees.explanation.job import explain_setting, explain_sweep
     from verify_rates._job.guarantees.sweep.data import data_of_settings
@@ -41,6 +33,9 @@ with later():
     from verify_rates._job.race.caption import Captioned, choose_output, write_caption
     from verify_rates._job.race.latex import typeset_race
     from verify_rates._job.race.rows import as_rows, rows_as_data, write_csv
+    from verify_rates._job.race.text import Race
+    from verify_rates.theory._typeset.captions import Caption
+    from verify_rates.theory._typeset.text import Latex
 
 
 class _OfLastIterate:

@@ -3,24 +3,23 @@
 The advice needs no run and no proof, so the race is made only when it is read.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field
 from functools import cached_property
 from pathlib import Path
 from textwrap import indent
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain
 from verify_rates._support.screen import in_columns, paragraphs, wrapped
 from verify_rates.theory._planning.next_step import NextStep
 from verify_rates.theory._planning.utilisation import Utilisation
 from verify_rates.theory._symbolic.vectors.hints import Hint
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
 
     from verify_rates._job.race.record import Record

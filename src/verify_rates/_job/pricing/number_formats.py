@@ -4,16 +4,14 @@ Its tables and sentences all use these, so that a number looks the same everywhe
 accuracy is never reached, and NaN that the time is unknown.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING
 
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.theory._notation.units import with_prefix
 
-if TYPE_CHECKING:
+with later():
     from sympy import Rel
 
 UNCOMPRESSED = "without compression"  # in the remark on a method for which no sparse message saves time

@@ -1,19 +1,17 @@
 """A map in a notebook, with sliders for the network."""
 
-from __future__ import annotations
-
 import base64
 import io
 import logging
-from typing import TYPE_CHECKING
 
 from verify_rates._job.pricing.axes import Range, read_values
 from verify_rates._job.pricing.number_formats import format_quantity
 from verify_rates._plots.canvas import NOTEBOOK_DPI
 from verify_rates._support.extras import optional
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 
-if TYPE_CHECKING:
+with later():
     from ipywidgets import SelectionSlider
 
     from verify_rates._job.compare.answer.comparison import Comparison

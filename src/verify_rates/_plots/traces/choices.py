@@ -1,19 +1,16 @@
 """The bandwidth of a trace over time, above the delay and the compression ratio that each method has chosen."""
 
-from __future__ import annotations
-
-from typing import TYPE_CHECKING
-
 import numpy as np
 from matplotlib.figure import Figure
 
 from verify_rates._job.compare.answer.text import group_by_problem
 from verify_rates._plots import canvas
 from verify_rates._support.folders import without_folders
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import no_formula
 from verify_rates.errors import UsageError, whole
 
-if TYPE_CHECKING:
+with later():
     from verify_rates._job.compare.answer.comparison import Comparison
 
 HEIGHT = 3.6  # inches

@@ -1,18 +1,16 @@
 """Run the checks that claims bring themselves: identities, tables and equivalences."""
 
-from __future__ import annotations
-
 import importlib
 import time
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.signatures import require_arguments
 from verify_rates.checks._base.verdicts import RTOL_RUN, Check
 from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim, Point
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.theory.protocols.evidence import Found
 
 

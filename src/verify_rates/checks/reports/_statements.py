@@ -1,11 +1,8 @@
 """The results of a theorem that is written as a function: one for each statement."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterable
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from verify_rates._support import views
 from verify_rates._support.lazy_imports import later
@@ -17,14 +14,13 @@ from verify_rates.errors import UsageError
 from verify_rates.theory.claims import Claim
 
 with later():
+    from matplotlib.figure import Figure
+
     from verify_rates.checks._theorem_functions import answer as wording
     from verify_rates.checks._theorem_functions.script import write_script
     from verify_rates.checks._theorem_functions.search import findings
     from verify_rates.checks._theorem_functions.witness import to_witness
     from verify_rates.checks.reports.witness import Replay, replay, stored
-
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
 
 
 @dataclass(frozen=True, kw_only=True)

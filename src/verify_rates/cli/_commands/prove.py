@@ -1,11 +1,9 @@
 """``prove``: write a theorem for Lean, and let Lean check it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 from click.core import ParameterSource
@@ -26,10 +24,8 @@ with later():
     from verify_rates.proofs_check import checker
     from verify_rates.proofs_check.checker import read
     from verify_rates.proofs_check.lean import source
-    from verify_rates.proofs_check.lean.source import lean
+    from verify_rates.proofs_check.lean.source import Theorem, lean
 
-if TYPE_CHECKING:
-    from verify_rates.proofs_check.lean.source import Theorem
 
 REJECTED, NO_CERTIFICATE = 1, 4
 

@@ -1,9 +1,7 @@
 """``rate``: one inequality for every number of rounds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -26,11 +24,10 @@ from verify_rates.theory._symbolic.vectors.hints import in_shell
 
 with later():
     from verify_rates.proofs_check._writers.certificates import write
-    from verify_rates.theory._lyapunov.state_theorem import answer as theorems
-
-if TYPE_CHECKING:
     from verify_rates.theory._lyapunov.rate_result import Rate
+    from verify_rates.theory._lyapunov.state_theorem import answer as theorems
     from verify_rates.theory._time_complexity.answer import InSeconds
+
 
 NO_BOUND = 4
 CHECKED = "Checked in exact arithmetic."

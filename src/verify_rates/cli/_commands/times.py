@@ -1,12 +1,10 @@
 """``timeline``, ``trace``, ``fit``, ``traffic`` and ``collective``: what a step costs in seconds and in bits."""
 
-from __future__ import annotations
-
 import math
 import os
 import re
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 import click
 
@@ -49,12 +47,10 @@ with later():
     from verify_rates.theory._timeline.networks import run_along
     from verify_rates.theory._timeline.one_collective import answer as collectives
     from verify_rates.theory._timeline.participation.line import SimulatedRounds
-    from verify_rates.theory._timeline.question import asked
+    from verify_rates.theory._timeline.question import Question, asked
     from verify_rates.theory._timeline.stragglers import stragglers, varies
     from verify_rates.theory._timeline.traffic import traffic as count_traffic
 
-if TYPE_CHECKING:
-    from verify_rates.theory._timeline.question import Question
 
 VALUE_BITS = click.option(
     "--value-bits", type=COUNT, help="Bits of a number that a compressor keeps (default: as in the model)."

@@ -1,14 +1,12 @@
 """``worst-case``, ``contraction``, ``tune`` and ``check-certificate``: what is true over a whole class of problems."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable
 from decimal import ROUND_CEILING, Decimal, localcontext
 from fractions import Fraction
 from functools import partial
 from types import ModuleType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -49,10 +47,9 @@ with later():
     from verify_rates.proofs_check._writers.rate_certificates import certificate_of
     from verify_rates.proofs_check._writers.trace import conditions
     from verify_rates.proofs_check.checker import read
+    from verify_rates.theory._lyapunov.rate_result import Rate
     from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import as_printed
 
-if TYPE_CHECKING:
-    from verify_rates.theory._lyapunov.rate_result import Rate
 
 LONGEST_FRACTION = 20  # characters that are still read at a glance
 NUMERICAL = "It is not independently checked; --certificate FILE proves the upper end."

@@ -1,10 +1,8 @@
 """``--latex``, ``--proof`` and ``--formula``: an answer in a form fit for a paper."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 import click
 
@@ -17,12 +15,11 @@ from verify_rates.errors import Unsupported, UsageError
 
 with later():
     from verify_rates.theory._closed_forms import formula as formulas
-    from verify_rates.theory._typeset.columns import at_width
-
-if TYPE_CHECKING:
     from verify_rates.theory._closed_forms.formula import Formula
     from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
+    from verify_rates.theory._typeset.columns import at_width
     from verify_rates.theory._typeset.text import Block, Latex
+
 
 WITHOUT_FORMULA = (
     "The bound for these parameter values still holds; without --formula, --latex FILE writes it as a theorem. "

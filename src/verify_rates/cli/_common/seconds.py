@@ -1,10 +1,8 @@
 """The options with which ``rate --formula`` states its theorem in seconds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -14,12 +12,10 @@ from verify_rates.cli._common.options import together
 from verify_rates.cli._common.quantity_options import Measured, network
 from verify_rates.errors import UsageError
 
-if TYPE_CHECKING:
+with later():
     from verify_rates.theory._lyapunov.rate_result import Rate
     from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
     from verify_rates.theory._time_complexity.answer import InSeconds
-
-with later():
     from verify_rates.theory._time_complexity.step_price import Network
 
 on_a_network = together(

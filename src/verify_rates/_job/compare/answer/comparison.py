@@ -11,14 +11,12 @@ With the argument ``over``, the comparison is a map: a table of seconds over one
 and the compression ratio.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field, is_dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Unpack
+from typing import Any, Unpack
 
 from verify_rates._job.compare.answer import tables, text
 from verify_rates._job.compare.answer.doubts import join_doubts, list_warnings
@@ -57,21 +55,18 @@ from verify_rates._work.processes import tell
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._caching.packed_result import Packed
 
-if TYPE_CHECKING:
-    from matplotlib.figure import Figure
-    from pandas import DataFrame
-
-    from verify_rates._job.race.names import Labels
-    from verify_rates.theory._typeset.text import Latex
-
 with later():
     import pandas as pd
+    from matplotlib.figure import Figure
+    from pandas import DataFrame
 
     from verify_rates._job.compare.answer.latex import typeset_comparison
     from verify_rates._job.race.caption import Captioned, write_caption
     from verify_rates._job.race.latex import typeset_race
+    from verify_rates._job.race.names import Labels
     from verify_rates._job.race.rows import as_rows
     from verify_rates.theory._typeset.captions import Caption
+    from verify_rates.theory._typeset.text import Latex
 
 FORMAT, FORMAT_OF_MAP = "comparison 1", "comparison map 1"
 # The fields that the data have only where they apply.

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from verify_rates._job.grids.members import Member
 from verify_rates._job.guarantees.cells import text
@@ -19,11 +19,10 @@ from verify_rates._support.lazy_imports import later
 from verify_rates._support.outputs import save_text
 from verify_rates._support.plain_data import plain
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
     from pandas import DataFrame
 
-with later():
     from verify_rates._job.race.rows import as_plain_rows
 
 

@@ -7,14 +7,12 @@ smooth nonconvex functions, as a formula in these constants.  ``_limit`` puts th
 allow.
 """
 
-from __future__ import annotations
-
 import math
 import textwrap
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import TYPE_CHECKING, Unpack
+from typing import Unpack
 
 import numpy as np
 import sympy as sp
@@ -24,6 +22,7 @@ from verify_rates._job.guarantees.assumptions import _compressors_of
 from verify_rates._job.guarantees.measured.estimates import DRAWS, Estimate, along, fixed_batches
 from verify_rates._job.guarantees.measured.laws import Sizes, law_for, of_sample
 from verify_rates._support import views
+from verify_rates._support.lazy_imports import later
 from verify_rates._support.plain_data import Plain
 from verify_rates._support.progress import shown
 from verify_rates.errors import Unsupported, UsageError, whole
@@ -35,7 +34,7 @@ from verify_rates.solvers.topologies.fixed_graphs import Topology
 from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._time_complexity.law import Law
 
-if TYPE_CHECKING:
+with later():
     from matplotlib.figure import Figure
 
 WIDTH = 110  # of the text
