@@ -33,7 +33,7 @@ class _Later:
         return real
 
     def __getattr__(self, name: str) -> object:
-        if name == "__wrapped__":  # doctest and inspect ask every global of a file for it
+        if name in ("__wrapped__", "__origin__", "__qualname__"):  # asked by doctest, and to print a signature
             raise AttributeError(name)
         if sys._getframe(1).f_code.co_name == "__annotate__":  # as in `x: np.ndarray`; see below
             return _Later({}, repr(self), name)
