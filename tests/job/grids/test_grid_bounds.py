@@ -31,6 +31,7 @@ def test_each_cell_gets_the_verdict_of_its_own_runs(flat):
         "INCONCLUSIVE: 2 of 4 cells passed, and no runs contradict a bound.",
         "The best cell by last(distance) is lr=4; the best whose bound reaches the target is lr=1.5.",
     ]
+    assert str(checked).splitlines()[3].endswith("proved steps to 10 % of the squared distance")
     frame = checked.to_frame()
     assert frame["is_best"].tolist() == [False, False, True, False]
     assert set(frame["best_with_bound"]) == {"lr=1.5"}
@@ -65,6 +66,16 @@ def test_a_bound_is_drawn_only_over_its_own_quantity(flat):
     np.testing.assert_allclose(axes.lines[-1].get_ydata(), vr.guarantee(runs)["lr=0.5"].bound)
     of_loss, of_bound = vr.guarantee(vr.simulate(runs, measure="loss")).plot().axes
     assert (len(of_loss.lines), len(of_bound.lines), of_loss.get_ylabel()) == (2, 2, "loss")
+
+
+def test_only_bounds_are_dashed_unless_a_key_asks_for_the_line_style(flat):
+    runs = vr.simulate(flat, over={"method": ["gd", "heavy_ball(beta=0.1)"], "lr": [0.5, 1]})
+    dashed = [[line.is_dashed() for line in axes.lines] for axes in runs.plot(bounds=True).axes]
+    assert dashed == [[False, False, True, True]] * 2
+    (axes,) = runs.plot(bounds=True, style="lr").axes
+    curves, bounds = axes.lines[:4], axes.lines[4:]
+    assert [line.is_dashed() for line in curves] == [line.is_dashed() for line in bounds] == [False, True] * 2
+    assert all(bound.get_linewidth() > curve.get_linewidth() for curve, bound in zip(curves, bounds, strict=True))
 
 
 @pytest.mark.parametrize("options", [{"tune": True}, {"over": {"H": [1]}}, {"latency": "1s"}, {"prove": False}])

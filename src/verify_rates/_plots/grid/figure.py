@@ -37,7 +37,8 @@ with later():
     from verify_rates._job.guarantees.result import Guarantees
 
 SIZE = (4.2, 3.0)  # inches of a single panel
-BOUND: dict = {"linewidth": 3, "alpha": 0.35, "marker": "", "zorder": 1}
+DASHED_BOUND: dict = {"linestyle": panel.DASHES[1], "marker": "", "zorder": 1}
+PALE_BOUND: dict = {"linewidth": 3, "alpha": 0.35, "marker": "", "zorder": 1}  # where a key has taken the dashes
 HIGHEST_BOUND = 1e3  # multiple of the first error at which a panel with bounds ends
 MARGIN = 1.5  # factor above and below the curves of a logarithmic axis whose ends are set
 MOST_TICKS, LOG_SPAN = 7, 8  # of a key's values, and the ratio of its ends from which its axis is logarithmic
@@ -72,10 +73,12 @@ class _Drawn:
         return next((vars(line)[_ATTRIBUTE] for line in axes.lines if _ATTRIBUTE in vars(line)), None) or cls()
 
 
-def read_figure(runs: Histories, axes: Sequence[str], x: str, roles: Mapping[str, str | None]) -> tuple[str, Roles]:
+def read_figure(
+    runs: Histories, axes: Sequence[str], x: str, roles: Mapping[str, str | None], *, has_bounds: bool = False
+) -> tuple[str, Roles]:
     """Return the key or the cost along the x axis, and the roles of the other ``axes``."""
     x = found(x, [*axes, *(word for word in COST_OF_WORD if word not in axes)], "x axis")
-    return x if x in axes else COST_OF_WORD[x], assign_roles(runs._members, axes, x, roles)
+    return x if x in axes else COST_OF_WORD[x], assign_roles(runs._members, axes, x, roles, has_bounds=has_bounds)
 
 
 def grid_figure(
@@ -88,7 +91,7 @@ def grid_figure(
     bounds: bool | Guarantees,
 ) -> Figure:
     check_format(path)
-    x, assigned = read_figure(runs, runs._axes, x, roles)
+    x, assigned = read_figure(runs, runs._axes, x, roles, has_bounds=bool(bounds))
     is_key = x in runs._axes
     asked = [] if y is None else [y] if isinstance(y, str) or callable(y) else list(y)
     if is_key and bounds:
@@ -135,6 +138,7 @@ class _Looks:
 
     def __init__(self, members: Sequence[Member], roles: Roles, taken: Collection[str]) -> None:
         self.roles = roles
+        self.bound = PALE_BOUND if roles.style else DASHED_BOUND
         self._hues = {values: own[0] for values, own in grouped(members, lambda one: one.at(roles.hue)).items()}
         self._styles = list_values(members, roles.style)
         self.names = {values: name_values(one, roles.hue) for values, one in self._hues.items()}
@@ -159,7 +163,9 @@ class _Looks:
         ]
         for values, one in self._styles.items():
             looks += [self.of(one) | {"color": KEY_GREY, "label": name_values(one, self.roles.style)}] * bool(values)
-        looks += [BOUND | {"color": COLOURS[0], "label": "proved bound"}] * has_bounds
+        looks += [
+            self.bound | {"color": KEY_GREY if self.roles.hue else COLOURS[0], "label": "proved bound"}
+        ] * has_bounds
         return [Line2D([], [], **look) for look in looks]
 
 
@@ -187,7 +193,7 @@ def _draw_curves(
     bounds = {one: quantity.bounds[one] for one in members if one in quantity.bounds}
     for member, bound in bounds.items():
         rows = np.array([bound.cost, bound.mean])
-        axes.plot(*(panel.with_flat_start(rows) if scale == "symlog" else rows), **looks.of(member) | BOUND)
+        axes.plot(*(panel.with_flat_start(rows) if scale == "symlog" else rows), **looks.of(member) | looks.bound)
     _scale_values(axes, quantity, curves)
     if axes.get_yscale() == "log":  # a run that diverges, or a loose bound, must not squeeze the others
         first = max(curve.mean[0] for curve in curves)

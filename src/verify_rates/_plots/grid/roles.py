@@ -11,15 +11,20 @@ from verify_rates._support.plain_data import no_formula
 type Values = tuple[Shown, ...]
 
 
-def assign_roles(members: Sequence[Member], axes: Sequence[str], x: str, asked: Mapping[str, str | None]) -> Roles:
-    """Keys without a role take those that are left.  Rivals share a panel, and each task has its own."""
+def assign_roles(
+    members: Sequence[Member], axes: Sequence[str], x: str, asked: Mapping[str, str | None], *, has_bounds: bool
+) -> Roles:
+    """Keys without a role take those that are left.  Rivals share a panel, and each task has its own.
+
+    Bounds are dashed, so beside them a key gets the line style only on request.
+    """
     given, cells = read_roles(axes, [x], asked), [one.cell for one in members]
     free = [key for key in axes if key not in {x, *itertools.chain(*given)} and len(list_values(members, [key])) > 1]
     rivals = [key for key in free if not changes_task(key, cells)]
     rivals.sort(key=lambda key: not any("method" in cell.effects[key] for cell in cells))
     hue = given.hue or tuple((rivals or free)[:1])
     few = [key for key in rivals if key not in hue and len(list_values(members, [key])) <= MOST_STYLES]
-    style = given.style or tuple(few[:1])
+    style = given.style or tuple([] if has_bounds else few[:1])
     rest = [key for key in free if key not in (*hue, *style)]
     col = given.col or tuple(rest[-1:])
     return Roles(hue, style, (*given.row, *(key for key in rest if key not in col)), col)

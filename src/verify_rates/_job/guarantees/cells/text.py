@@ -76,15 +76,21 @@ def make_table(grid: CheckedGrid) -> screen.Table:
     best, bounded = {one.best for one in grid.standings}, {one.bounded for one in grid.standings}
     targets = {share_of(grid.findings[one].history) for one in shown}
     goal = format_target(targets.pop()) if len(targets) == 1 else "the target"
+    quantities = {one: name_bounded(grid.findings[one]._leading) for one in shown if grid.findings[one]._leading.ok}
+    names = set(quantities.values())
+    if len(names) == 1:
+        goal += f" of the {min(names)}"
     rows = []
     for member in shown:
-        answer, steps = grid.findings[member], proved_steps(grid.findings[member])
-        proved = f"{steps:,}" if steps < math.inf else "no time" if answer._leading.ok else "no bound"
-        quantity = name_bounded(answer._leading) if answer._leading.ok else ""
+        answer = grid.findings[member]
+        steps = proved_steps(answer)
+        proved = f"{steps:,}" if steps < math.inf else "not reached" if member in quantities else "no bound"
+        if len(names) > 1 and member in quantities:
+            proved += f" ({quantities[member]})"
         standing = "best" if member in best else "best with a bound" if member in bounded else ""
         values = [*map(member.text, member.shown), write_values(grid.scores, member)]
-        rows.append([*values, str(answer.verdict), proved, quantity, standing if grid.choice.keys else ""])
-    header = [*shown[0].shown, grid.scores.title, "verdict", f"proved steps to {goal}", "of the", ""]
+        rows.append([*values, str(answer.verdict), proved, standing if grid.choice.keys else ""])
+    header = [*shown[0].shown, grid.scores.title, "verdict", f"proved steps to {goal}", ""]
     return screen.Table(header, rows)
 
 
