@@ -85,7 +85,7 @@ def problems(
     functions : "smooth_strongly_convex" (quadratics and logistic losses), "smooth_convex" (also flat quadratics and
         Huber functions) or "smooth" (also cosines).
     most_workers : the largest number of workers.
-    heterogeneous : the workers' functions may differ.
+    heterogeneous : the workers' functions may differ, in their minimisers or only in their curvatures.
     noise : gradients may carry noise.
 
     Returns
@@ -105,7 +105,8 @@ def problems(
     spread = st.just(0.0) | st.floats(0.01, 3) if heterogeneous else st.just(0.0)
     common = {"seed": st.integers(0, 999), "sigma2": st.just(0.0) | st.floats(0.01, 10) if noise else st.just(0.0)}
     L = st.just(1.0) | st.floats(0.1, 10)
-    ratio = st.just(1.0) | st.floats(0.001, 1) | (st.just(0.0) if width else st.nothing())
+    flat = st.just(0.0) if width else st.nothing()
+    ratio = st.just(1.0) | st.floats(0.001, 1) | flat
     shards = st.sampled_from(["copies", "label"] if heterogeneous else ["copies"])
     radius = st.just(1.0) | st.floats(0.01, 30)
     # Loading the data imports modules that draw random numbers, and Hypothesis forbids that inside a strategy.
@@ -122,6 +123,10 @@ def problems(
             **common,
         ),
     ]
+    if heterogeneous and most_workers > 1:
+        # Only where mu is far below L do these workers pull in different directions.
+        several, small = st.integers(2, most_workers), st.floats(0.001, 0.05) | flat
+        families.append(st.builds(_with_own_axes, n=several, L=L, ratio=small, radius=radius, **common))
     if width:
         names = st.sampled_from(("huber", "one_minus_cos")[:width])
         families.append(st.builds(_shifted, names, n=workers, L=L, centre=radius, spread=spread, **common))
@@ -132,6 +137,11 @@ def _quadratic(n: int, L: float, ratio: float, spread: float, **options: float) 
     return get_problem(
         "quadratic", n=n, L=L, mu=ratio * L, zeta2_star=spread if n > 1 else 0.0, rotate=False, **options
     )
+
+
+def _with_own_axes(n: int, L: float, ratio: float, **options: float) -> Problem:
+    """The workers differ, but share their minimiser.  Each has one coordinate of its own."""
+    return get_problem("own_axes_quadratic", n=n, d=n + 2, L=L, mu=ratio * L, **options)
 
 
 def _shifted(name: str, n: int, spread: float, **options: float) -> Problem:

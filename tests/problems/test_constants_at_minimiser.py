@@ -204,6 +204,7 @@ def draw_other(name: str, gen: np.random.Generator):
         "network": {"data": draw_data(gen, 3), "lam": lam, "hidden": 3},
         "nonconvex_logistic": {"data": draw_data(gen, 2), "lam": lam, "weights": "size"},
         "one_minus_cos": {"d": 3, "shift": 1.0, "seed": seed},
+        "own_axes_quadratic": {"mu": lam, "zeta2_star": 0.5, "seed": seed},
         "phase_retrieval": {"seed": seed},
         "pl": {"seed": seed},
         "quadratic": {"mu": lam, "zeta2_star": 0.5, "common": False, "seed": seed},

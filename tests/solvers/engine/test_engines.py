@@ -85,6 +85,7 @@ WITH_FEW_METHODS = {
     "low_rank_quadratic": [{"n": 3, "d": 6, "sigma2": 0.01}],
     "mixture": [{"n": 3, "m": 8, "batch": 3}],
     "network": [{"data": (DENSE, LABELS), "n": 3, "hidden": 2, "batch": 4}],
+    "own_axes_quadratic": [{"n": 3, "d": 6, "sigma2": 0.01}],
     "phase_retrieval": [{"n": 3, "d": 4, "batch": 3}],
     "pl": [{"n": 3, "d": 5, "rank": 3, "waves": 3.0, "zeta2_star": 0.5, "sigma2": 0.01}],
     "ridge_dual": [{"data": (DENSE, LABELS), "n": 3, "lam": 0.1}],
