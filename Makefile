@@ -24,8 +24,8 @@ install: $(VENV)/.installed
 
 demo: $(VENV)/.installed
 	@mkdir -p build
-	$(BIN)/verify-rates guarantee delayed_sgd --over 'tau=0|4' --over 'latency=10ms:1s:5' --problem 'logistic(data=a9a, lam=0.001, batch=4)' --workers 4 --bandwidth 10Gbit/s --compute 100ms --x latency --no-caption --plot build/bound.png
-	@echo "Wrote build/bound.png. docs/guides/bounds.md explains it."
+	cd build && "$(abspath $(BIN))/python" ../examples/demo.py
+	@echo "Wrote build/demo.png. README.md explains it."
 
 verify: $(VENV)/.installed
 	@$(BIN)/verify-rates check --suite quick; code=$$?; case $$code in \

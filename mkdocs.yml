@@ -55,14 +55,14 @@ nav:
   - Home: index.md
   - Contents: contents.md
   - Guides:
-      - guides/questions.md
       - guides/tutorial.md
-      - guides/tables.md
-      - guides/bounds.md
+      - guides/questions.md
       - guides/models.md
+      - guides/bounds.md
       - guides/methods.md
       - guides/rates.md
       - More:
+          - guides/tables.md
           - guides/delay.md
           - guides/compare.md
           - guides/asynchrony.md
@@ -134,12 +134,13 @@ nav:
           - changelog.md
           - contributing.md
           - architecture.md
-  - Findings:
-      - findings/complexities.md
-      - findings/theorems.md
-      - findings/results.md
+  - Papers and findings:
+      - findings/README.md
       - papers.md
       - findings/published.md
+      - findings/theorems.md
+      - findings/complexities.md
+      - findings/results.md
       - findings/exact_tables.md
       - findings/outer.md
       - findings/faults.md

@@ -1,4 +1,4 @@
-"""Draw the figures that the programs in the tutorial and in the guide to bounds write."""
+"""Keep the figures that the programs of a page write: python website/guide_figures.py PAGE"""
 
 import re
 import shutil
@@ -7,12 +7,11 @@ import sys
 import tempfile
 from pathlib import Path
 
-DOCS = Path(__file__).resolve().parents[1] / "docs"
+FIGURES = Path(__file__).resolve().parents[1] / "docs" / "figures"
 
 if __name__ == "__main__":
-    for guide in ("tutorial.md", "bounds.md"):
-        blocks = re.findall(r"```python\n(.*?)```", (DOCS / "guides" / guide).read_text("utf-8"), re.DOTALL)
-        with tempfile.TemporaryDirectory() as folder:
-            subprocess.run([sys.executable, "-c", "\n".join(blocks)], cwd=folder, check=True)
-            for figure in Path(folder).glob("*.png"):
-                shutil.copy(figure, DOCS / "figures")
+    blocks = re.findall(r"```python\n(.*?)```", Path(sys.argv[1]).read_text("utf-8"), re.DOTALL)
+    with tempfile.TemporaryDirectory() as folder:
+        subprocess.run([sys.executable, "-c", "\n".join(blocks)], cwd=folder, check=True)
+        for figure in Path(folder).glob("*.png"):
+            shutil.copy(figure, FIGURES)

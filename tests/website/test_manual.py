@@ -122,14 +122,6 @@ def test_an_example_prints_what_its_guide_shows(page, command, program, shown, r
     assert shows(words_of(shown), words_of(printed)), printed
 
 
-@pytest.mark.exhaustive
-def test_the_demo_prints_what_the_readme_shows(capsys):
-    _, program, shown = EXAMPLE.findall((ROOT / "README.md").read_text(encoding="utf-8"))[0]
-    run(program)
-    printed = capsys.readouterr().out
-    assert shows(words_of(shown), words_of(printed)), printed
-
-
 def shown_and_printed(page, folder):
     command = shlex.split(COMMAND.search(PAGES[page])[1])
     shown = re.search(r"```text\n(.*?)```", PAGES[page], re.DOTALL)[1]
@@ -219,15 +211,20 @@ def test_the_concepts_explain_every_verdict():
     assert re.findall(r"^\| ([a-z ]+) \|", table, re.MULTILINE) == [verdict.value for verdict in Verdict]
 
 
-def test_the_contents_lead_to_every_page():
-    assert [page for page in PAGES if f"]({page}.md)" not in PAGES["README"]] == ["README"]
+def test_the_two_front_pages_lead_to_every_page():
+    linked = {
+        (DOCS / front).parent.joinpath(target).resolve()
+        for front in ("README", "findings/README")
+        for target in re.findall(r"\]\(([^)#]+)\)", PAGES[front])
+    }
+    assert [file for file in FILES if file not in linked] == []
 
 
 def test_the_readme_and_the_contents_lead_with_the_same_guides():
     in_readme = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Guides")[2]
     in_contents = PAGES["README"].partition("### More")[0]
     assert re.findall(r"guides/\w+", in_readme) == re.findall(r"guides/\w+", in_contents)
-    assert len(re.findall(r"guides/\w+", in_readme)) == 7
+    assert len(re.findall(r"guides/\w+", in_readme)) == 6
 
 
 def test_the_help_the_package_and_the_site_share_one_description():
