@@ -2,11 +2,10 @@
 
 import numpy as np
 import pytest
+from entrants import to_tune
 
 import verify_rates as vr
-from verify_rates._job.experiment.runs import setup_of
 from verify_rates._job.tuning.one_experiment import tune_experiment
-from verify_rates._job.tuning.tuned_runs import TuningQuestion
 from verify_rates.problems import get_problem
 from verify_rates.problems._classes import right_answers
 from verify_rates.problems._gradient_accumulation import accumulated, with_full_passes
@@ -110,8 +109,7 @@ def test_tuning_for_an_accuracy_on_large_data_needs_no_minimiser(searches, monke
     monkeypatch.setattr("verify_rates._job.tuning.question.task.MUCH_DATA", 0)
     options = {"measure": "held_out_accuracy", "target": "70%", "engine": "numpy", "seeds": 4}
     experiment = vr.Experiment("sgd", draw(0), **options)
-    trial = vr.simulate("sgd", experiment.problem, {"lr": 0.1}, steps=1, measures=["held_out_accuracy"])
-    tuned = tune_experiment(TuningQuestion(experiment, setup_of(trial), "held_out_accuracy", 200))
+    tuned = tune_experiment(*to_tune(experiment, "held_out_accuracy", 200))
     assert tuned.steps < 200 and not searches
 
 

@@ -2,14 +2,14 @@
 
 import numpy as np
 import pytest
+from entrants import to_tune
 
 import verify_rates as vr
-from verify_rates._job.experiment.runs import first_step, setup_of
 from verify_rates._job.tuning.one_experiment import enter, tune_experiment
+from verify_rates._job.tuning.question.plan import Budget
 from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates._job.tuning.runs.step_size_search import guess_start
-from verify_rates._job.tuning.tuned_runs import Budget, TuningQuestion
 
 pytestmark = pytest.mark.slow
 
@@ -36,7 +36,7 @@ def steps_run(monkeypatch):
 
 
 def tune(experiment, budget=None):
-    return tune_experiment(TuningQuestion(experiment, setup_of(first_step(experiment)), ACCURACY, 400, budget))
+    return tune_experiment(*to_tune(experiment, ACCURACY, 400, budget))
 
 
 @pytest.mark.parametrize("method", ["local_sgd(H=2)", "fedavg(H=2)"])
@@ -76,7 +76,7 @@ def test_on_large_data_the_first_learning_rate_has_its_floor_below_the_target(sa
     X = gen.normal(size=(800, 4))
     data = X, X[:, 0] + gen.normal(size=800) > 0
     task = vr.Experiment("sgd", "logistic(lam=0.01, batch=4)", data=data, workers=8, sampled=sampled, target=0.01)
-    entrant = enter(TuningQuestion(task, setup_of(first_step(task)), "function_gap", 400), "function_gap")
+    entrant = enter(*to_tune(task, "function_gap", 400))
     gamma = guess_start(entrant.runner, entrant.task, entrant.complete(entrant.mildest)).gamma
     gaps = vr.simulate(task.replace(lr=gamma, steps=1500, engine="numpy")).values["function_gap"][0]
     assert 0.25 < gaps[len(gaps) // 2 :].mean() / (0.01 * gaps[0]) < 1

@@ -28,7 +28,7 @@ def fake_tuner(monkeypatch, interrupted_call=0):
     calls = []
 
     def tune(question):
-        calls.append(question.asked.question.method.name)
+        calls.append(question[0].question.method.name)
         if len(calls) == interrupted_call:
             raise KeyboardInterrupt
         return TUNED
@@ -45,7 +45,7 @@ def test_a_call_without_proofs_repeats_no_tuning(monkeypatch, tmp_path):
     monkeypatch.setenv("VERIFY_RATES_KEEP_THEOREMS", "1")
     monkeypatch.setenv("VERIFY_RATES_CACHE", str(tmp_path))
     calls, tune = [], one_experiment._tune
-    monkeypatch.setattr(one_experiment, "_tune", lambda question: calls.append(question) or tune(question))
+    monkeypatch.setattr(one_experiment, "_tune", lambda *question: calls.append(question) or tune(*question))
 
     e = PLAIN.replace(problem="quadratic(n=2, L=3)")
     proved, unproved = (vr.guarantee(e, tune=True, prove=prove) for prove in (True, False))

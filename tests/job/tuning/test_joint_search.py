@@ -4,21 +4,22 @@ import math
 
 import numpy as np
 import pytest
+from entrants import to_tune
 from sklearn.datasets import load_breast_cancer
 from sklearn.preprocessing import StandardScaler
 
 import verify_rates as vr
-from verify_rates._job.experiment.runs import first_step, setup_of
 from verify_rates._job.pricing.settings import Choice
 from verify_rates._job.pricing.values import MAX_STEPS
 from verify_rates._job.tuning import one_experiment
 from verify_rates._job.tuning.prediction import Predictor
+from verify_rates._job.tuning.question.plan import Budget
 from verify_rates._job.tuning.runs import joint_search, stability_edge
 from verify_rates._job.tuning.runs.coordinates import Points
 from verify_rates._job.tuning.runs.runner import Convergence, Runner
 from verify_rates._job.tuning.runs.step_size_search import Ending, Start, StepSizeSearch
 from verify_rates._job.tuning.runs.tuner import Tuner
-from verify_rates._job.tuning.tuned_runs import Budget, TunedRuns, TuningQuestion
+from verify_rates._job.tuning.tuned_runs import TunedRuns
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._tunable import COMMON
 
@@ -29,18 +30,16 @@ def _keep_nothing(monkeypatch):
 
 
 def ask(experiment, measure=None, max_steps=20_000, budget=None):
-    return TuningQuestion(
-        experiment, setup_of(first_step(experiment)), measure or experiment.measure, max_steps, budget
-    )
+    return to_tune(experiment, measure or experiment.measure, max_steps, budget)
 
 
 def tune(experiment, **options):
-    return one_experiment.tune_experiment(ask(experiment, **options))
+    return one_experiment.tune_experiment(*ask(experiment, **options))
 
 
 def gossip_entrant():
     task = {"workers": 4, "topology": "ring", "compressor": "topk:1", "measure": "distance"}
-    return one_experiment.enter(ask(vr.Experiment("choco_sgd", "quadratic(sigma2=1)", **task)), "distance")
+    return one_experiment.enter(*ask(vr.Experiment("choco_sgd", "quadratic(sigma2=1)", **task)))
 
 
 # --- the edge of stability ---
@@ -146,7 +145,7 @@ def test_a_second_learning_rate_is_followed_along_a_valley_that_noise_hides(monk
     monkeypatch.setattr(joint_search.JointSearch, "_run", run)
     monkeypatch.setattr(Runner, "diverges_later", lambda *_: False)
     experiment = vr.Experiment("fedavg(H=2)", "quadratic(sigma2=1)", measure="distance")
-    entrant = one_experiment.enter(ask(experiment), "distance")
+    entrant = one_experiment.enter(*ask(experiment))
     search = joint_search.JointSearch(entrant, entrant.mildest | {"alpha": 1.0}, max_steps=5000)
     assert search.search(Start(1.0, 1500, is_close=False)).tuned.convergence.steps == 600
 
@@ -206,7 +205,7 @@ def test_expensive_runs_skip_their_greatest_length_if_it_cannot_reach_the_target
     monkeypatch.setattr(StepSizeSearch, "run", run)
     monkeypatch.setattr(Runner, "seconds_of_seed", lambda *_: 1)
     question = ask(vr.Experiment("sgd", NETWORK, measure="held_out_loss", target=0.1))
-    entrant = one_experiment.enter(question, "held_out_loss")
+    entrant = one_experiment.enter(*question)
     missed = entrant.runs_at(entrant.mildest).search(Start(1, 50, is_close=True), max_steps=1600)
     assert (missed.ending, missed.horizon) == (Ending.CUT, steps)
 
@@ -226,7 +225,7 @@ def test_a_miss_names_the_values_of_its_runs():
 @pytest.mark.parametrize("over", [None, {"workers": [2, 3]}])
 def test_a_miss_claims_nothing_that_the_untuned_runs_refute(steps, least_steps, over, monkeypatch):
     missed = TunedRuns(steps, hyper={"gamma": 9.0}, least_steps=least_steps, shortfall="the runs diverge")
-    monkeypatch.setattr(one_experiment, "_tune", lambda _: missed)
+    monkeypatch.setattr(one_experiment, "_tune", lambda *_: missed)
     experiment = vr.Experiment("gd", "quadratic(d=2, mu=0.4)", measure="distance", engine="numpy")
     answer = vr.guarantee(experiment, over=over, tune=True, jobs=1)
     text, rows = " ".join(str(answer).split()), answer.to_frame()

@@ -5,9 +5,9 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
+from entrants import to_tune
 
 import verify_rates as vr
-from verify_rates._job.experiment.runs import first_step, setup_of
 from verify_rates._job.tuning.one_experiment import tune_experiment
 from verify_rates._job.tuning.prediction import Predictor
 from verify_rates._job.tuning.question.task import Task
@@ -16,14 +16,13 @@ from verify_rates._job.tuning.runs.coordinates import Coordinate
 from verify_rates._job.tuning.runs.runner import Convergence, Record, Run, Runner
 from verify_rates._job.tuning.runs.schedule_tuner import ScheduleSearch
 from verify_rates._job.tuning.runs.step_size_search import Ending, Tuned
-from verify_rates._job.tuning.tuned_runs import TuningQuestion
 from verify_rates.problems import get_problem
 from verify_rates.solvers._tunable import COMMON
 from verify_rates.solvers.method import get_method
 
 
 def tune(e, max_steps=2000):
-    return tune_experiment(TuningQuestion(e, setup_of(first_step(e)), e.measure, max_steps))
+    return tune_experiment(*to_tune(e, e.measure, max_steps))
 
 
 # --- intervals ---

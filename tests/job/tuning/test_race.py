@@ -4,13 +4,12 @@ import math
 
 import numpy as np
 import pytest
+from entrants import to_tune
 
 import verify_rates as vr
-from verify_rates._job.experiment.runs import first_step, setup_of
 from verify_rates._job.tuning.one_experiment import enter, tune_experiment
 from verify_rates._job.tuning.runs import race
 from verify_rates._job.tuning.runs.runner import Runner
-from verify_rates._job.tuning.tuned_runs import TuningQuestion
 from verify_rates.problems.families import glm
 from verify_rates.solvers._engine.batch.records import Batch
 from verify_rates.solvers._engine.sampled import runs
@@ -41,11 +40,11 @@ def steps_taken(monkeypatch):
 
 
 def question(experiment):
-    return TuningQuestion(experiment, setup_of(first_step(experiment)), ACCURACY, 2000)
+    return to_tune(experiment, ACCURACY, 2000)
 
 
 def make_race(experiment):
-    entrant = enter(question(experiment), ACCURACY)
+    entrant = enter(*question(experiment))
     search = entrant.runs_at(entrant.mildest).fit_to_cost(40)
     return race.Race.of(search.runner, search.task, search.settings, search.eps, 40)
 
@@ -77,14 +76,14 @@ def test_runs_that_draw_for_a_fixed_length_do_not_race():
 @pytest.mark.exhaustive(in_ci=["sgd"])
 @pytest.mark.parametrize("method", ["sgd", "local_sgd(H=2)"])
 def test_a_race_finds_the_time_of_the_plain_search_in_fewer_steps(method, steps_taken, monkeypatch):
-    raced, raced_steps = tune_experiment(question(TASK.replace(method=method))), sum(steps_taken)
+    raced, raced_steps = tune_experiment(*question(TASK.replace(method=method))), sum(steps_taken)
     steps_taken.clear()
     monkeypatch.setattr(race, "_can_pause", lambda _: False)
-    plain = tune_experiment(question(TASK.replace(method=method)))
+    plain = tune_experiment(*question(TASK.replace(method=method)))
     assert raced.steps <= plain.interval[1] and raced_steps < sum(steps_taken)
 
 
 def test_a_race_that_misses_the_target_looks_as_far_as_plain_runs():
     task = TASK.replace(target="99.9%")
-    cut = tune_experiment(TuningQuestion(task, setup_of(first_step(task)), ACCURACY, 100))
+    cut = tune_experiment(*to_tune(task, ACCURACY, 100))
     assert math.isnan(cut.steps) and cut.least_steps == 150

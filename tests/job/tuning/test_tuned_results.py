@@ -4,17 +4,16 @@ import math
 
 import numpy as np
 import pytest
-from entrants import plan_of
+from entrants import plan_of, to_tune
 
 import verify_rates as vr
 from verify_rates._job.experiment.caveats import Kind, find_in_data
-from verify_rates._job.experiment.runs import first_step, setup_of
 from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.network import Network
 from verify_rates._job.pricing.settings import Choice
 from verify_rates._job.tuning.one_experiment import tune_experiment
 from verify_rates._job.tuning.question.entries import read_entry
-from verify_rates._job.tuning.question.plan import LINEAR
+from verify_rates._job.tuning.question.plan import LINEAR, Budget
 from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs import budget, runner
 from verify_rates._job.tuning.runs.entrant import Entrant
@@ -22,7 +21,6 @@ from verify_rates._job.tuning.runs.runner import Convergence, Run
 from verify_rates._job.tuning.runs.step_size_search import Ending, Tuned
 from verify_rates._job.tuning.runs.tuner import Tuner
 from verify_rates._job.tuning.runs.value_tuner import ValueTuner
-from verify_rates._job.tuning.tuned_runs import Budget, TuningQuestion
 from verify_rates.problems._data.shards import SHARDS
 from verify_rates.solvers._engine.arrival import arrival, arrival_of_seeds
 
@@ -31,8 +29,7 @@ ACCURACY = "held_out_accuracy"
 
 
 def tune(experiment, max_steps=2000, budget=None):
-    setup = setup_of(first_step(experiment))
-    return tune_experiment(TuningQuestion(experiment, setup, experiment.measure, max_steps, budget))
+    return tune_experiment(*to_tune(experiment, experiment.measure, max_steps, budget))
 
 
 def kinds(runs):
@@ -78,7 +75,7 @@ def test_a_race_of_short_runs_does_not_drop_the_rates_that_leave_a_plateau(expen
 
 @pytest.mark.slow
 def test_a_search_for_a_target_loss_leaves_a_plateau(expensive):
-    entrant = training("gd", plateau(), most_rounds=100)
+    entrant = training("gd", plateau(), max_steps=100)
     tuner, space = Tuner(entrant), entrant.search_space(entrant.plan.links[0])
     tuner.tune(space)
     assert tuner.leader_on(space)[1].convergence.steps < 100

@@ -5,14 +5,14 @@ import re
 
 import numpy as np
 import pytest
+from entrants import to_tune
 
 import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
-from verify_rates._job.experiment.runs import first_step, setup_of
+from verify_rates._job.experiment.runs import first_step
 from verify_rates._job.tuning.one_experiment import tune_experiment
 from verify_rates._job.tuning.runs import joint_search
 from verify_rates._job.tuning.runs.runner import Runner
-from verify_rates._job.tuning.tuned_runs import TuningQuestion
 from verify_rates.solvers._engine import engine_choice
 from verify_rates.solvers.method import get_method
 
@@ -32,7 +32,7 @@ def experiment(method, problem=STIFF, **options):
 
 
 def tune(e, max_steps=400):
-    return tune_experiment(TuningQuestion(e, setup_of(first_step(e)), e.measure, max_steps))
+    return tune_experiment(*to_tune(e, e.measure, max_steps))
 
 
 def test_a_sweep_and_a_comparison_find_the_momentum_of_theory():

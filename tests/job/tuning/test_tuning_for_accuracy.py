@@ -4,13 +4,13 @@ import math
 
 import numpy as np
 import pytest
+from entrants import to_tune
 
 import verify_rates as vr
-from verify_rates._job.experiment.runs import first_step, setup_of
 from verify_rates._job.tuning.one_experiment import tune_experiment
+from verify_rates._job.tuning.question.plan import Budget
 from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates._job.tuning.runs.step_size_search import survey_step_sizes
-from verify_rates._job.tuning.tuned_runs import Budget, TuningQuestion
 
 ACCURACY = "held_out_accuracy"
 SAME_DATA = "same held-out data"
@@ -24,7 +24,7 @@ def words(text):
 
 
 def tune(experiment, budget=None, max_steps=100):
-    return tune_experiment(TuningQuestion(experiment, setup_of(first_step(experiment)), ACCURACY, max_steps, budget))
+    return tune_experiment(*to_tune(experiment, ACCURACY, max_steps, budget))
 
 
 def last_value(experiment, **values):

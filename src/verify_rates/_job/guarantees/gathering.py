@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import cast
 
-from verify_rates._job.experiment.record import Experiment, with_own_values
+from verify_rates._job.experiment.record import Experiment, choose, with_own_values
 from verify_rates._job.experiment.runs import first_step, setup_of
 from verify_rates._job.experiment.times import steps_per_round
 from verify_rates._job.guarantees.choices import (
@@ -26,7 +26,7 @@ from verify_rates._job.guarantees.run_budget import longest_tuned_run
 from verify_rates._job.pricing.run_seconds import with_defaults
 from verify_rates._job.race.position import short_name
 from verify_rates._job.tuning.pending import PendingTuning, Tunings
-from verify_rates._job.tuning.tuned_runs import Budget, TuningQuestion
+from verify_rates._job.tuning.question.plan import Budget, Plan
 from verify_rates._work.process_pool import Pool
 from verify_rates.solvers._engine.history import History
 
@@ -77,25 +77,27 @@ def _on_network(answer: Findings, asked: Experiment) -> Findings:
 
 def with_pending_tunings(answers: Sweep[Findings], pool: Pool) -> Sweep[Findings]:
     """Say for which measure, and within which limit, each setting is to be tuned.  Nothing runs yet."""
-    questions: dict[str, TuningQuestion] = {}
+    asked, plans = {}, {}
     errors = choose_compared_errors(answers)
     has_budgets = all(asks_for_last_value(setting.experiment) for setting in answers._settings.values())
     for name, setting in answers._settings.items():
-        if setting.name_of_runs not in questions:
+        if setting.name_of_runs not in asked:
             budget = find_budget(setting.experiment) if has_budgets else None
-            asked = with_own_values(setting.experiment)
-            questions[setting.name_of_runs] = replace(
-                tuning_question(asked, errors[name], budget), schedule=setting.schedule
-            )
-    tunings = Tunings(questions, pool, one_network=len(questions) == len(answers))
+            own = with_own_values(setting.experiment)
+            asked[setting.name_of_runs] = choose(own, measure=errors[name])
+            plans[setting.name_of_runs] = plan_tuning(own, budget, setting.schedule)
+    tunings = Tunings(asked, plans, pool, one_network=len(asked) == len(answers))
     pending = {name: PendingTuning(tunings, setting.name_of_runs) for name, setting in answers._settings.items()}
     return answers._with_tunings(pending)
 
 
-def tuning_question(asked: Experiment, measure: str, budget: Budget | None) -> TuningQuestion:
+def plan_tuning(asked: Experiment, last_value: Budget | None = None, rate_formula: str = "") -> Plan:
     """The checked runs have values that a bound has chosen.  A first step is the same with and without proofs."""
     trial = first_step(asked)
-    return TuningQuestion(asked, setup_of(trial), measure, max(longest_tuned_run(trial), USUAL_STEPS), budget)
+    max_steps = max(longest_tuned_run(trial), USUAL_STEPS)
+    return Plan(
+        asked.question, setup=setup_of(trial), max_steps=max_steps, last_value=last_value, rate_formula=rate_formula
+    )
 
 
 def plan_last_runs(answer: Findings, asked: Experiment) -> Experiment:

@@ -117,7 +117,8 @@ def _describe_last_value(history: History, measure: str) -> str:
 
 
 def find_in_tuned_data(tuning: PendingTuning) -> list[caveats.Caveat]:
-    is_held_out = tuning.question.tuned_measure in (*ACCURACIES, "held_out_loss")
+    measure = tuning.plan.last_value.measure if tuning.plan.last_value else tuning.measure
+    is_held_out = measure in (*ACCURACIES, "held_out_loss")
     is_flattered = is_held_out and tuning.runs.hyper and not tuning.has_given_rate
     return [*tuning.runs.caveats, *([caveats.TUNED_ON_HELD_OUT] if is_flattered else [])]
 

@@ -84,11 +84,11 @@ class Timing(ProvedTimes):
     def tuned(self) -> TunedRuns | None:
         """The tuned runs, if they are about this target.  The first call makes them."""
         tuning = self.answer._later.tuning
-        is_alike = tuning and rises(tuning.question.measure) == rises(self.measure)  # else a share means another thing
-        if not (tuning and is_alike and tuning.question.asked.target == self.share):
+        is_alike = tuning and rises(tuning.measure) == rises(self.measure)  # else a share means another thing
+        if not (tuning and is_alike and tuning.asked.target == self.share):
             return None
-        is_searched = not (tuning.has_given_rate or tuning.question.budget)
-        if not (tuning.runs.shortfall and is_searched and tuning.question.measure == self.measure):
+        is_searched = not (tuning.has_given_rate or tuning.plan.last_value)
+        if not (tuning.runs.shortfall and is_searched and tuning.measure == self.measure):
             return tuning.runs
         return tuning.runs.beside(
             untuned_steps=self._once("runs", self._simulated_steps), proved_steps=self.proved_steps

@@ -1,54 +1,10 @@
-"""The tuned runs of one experiment: what is asked, and what is found."""
+"""The tuned runs of one experiment."""
 
 import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
-from typing import NamedTuple
 
 from verify_rates._job.experiment.caveats import Caveat
-from verify_rates._job.experiment.record import Experiment, in_numbers
-from verify_rates.solvers._engine.history import Setup
-
-
-class Budget(NamedTuple):
-    """The values are to give the best value of this measure after so many steps."""
-
-    steps: int
-    measure: str
-
-
-@dataclass(frozen=True)
-class TuningQuestion:
-    """What is to be tuned.  No proof and no checked run has a part in it, beyond the choice of the measure.
-
-    Attributes
-    ----------
-    asked : the experiment with the user's values alone.  These never change.
-    setup : of its first step, which remembers the step function.
-    measure : the one that is timed.
-    max_steps : a run that needs more is cut.
-    budget : without one, the values are to give the fewest steps to the target.
-    schedule : the learning rate as a formula in the tuned gamma, such as "gamma/(1 + t)"; empty for a constant one.
-    """
-
-    asked: Experiment
-    setup: Setup
-    measure: str
-    max_steps: int
-    budget: Budget | None = None
-    schedule: str = ""
-
-    def rate_at(self, gamma: float) -> float | str:
-        return self.schedule.replace("gamma", repr(float(gamma))) if self.schedule else gamma
-
-    def rates_at(self, gamma: float) -> object:
-        """Return the same as the engine takes it."""
-        return in_numbers(self.asked, {**self.asked.hyper, "gamma": self.rate_at(gamma)})["gamma"]
-
-    @property
-    def tuned_measure(self) -> str:
-        """The one that chooses the values."""
-        return self.budget.measure if self.budget else self.measure
 
 
 @dataclass(frozen=True)

@@ -6,7 +6,7 @@ from dataclasses import astuple, replace
 from typing import cast
 
 from verify_rates._job.experiment.explained_times import Cause, Explanation, Explanations
-from verify_rates._job.experiment.record import with_own_values
+from verify_rates._job.experiment.record import choose, with_own_values
 from verify_rates._job.experiment.runs import first_step, require_as_it_ran, setup_of, store_of_setup
 from verify_rates._job.experiment.times import first_error, share_of
 from verify_rates._job.guarantees.explanation.causes import change_target, estimate_causes, list_changes
@@ -14,7 +14,7 @@ from verify_rates._job.guarantees.explanation.met_constants import measure_const
 from verify_rates._job.guarantees.explanation.question import Question
 from verify_rates._job.guarantees.findings import Findings, Sweep
 from verify_rates._job.guarantees.forced import forced_steps, narrowest_constants
-from verify_rates._job.guarantees.gathering import tuning_question
+from verify_rates._job.guarantees.gathering import plan_tuning
 from verify_rates._job.guarantees.measured.estimates import RepeatedRun
 from verify_rates._job.guarantees.proofs.sparsifiers import with_narrower_class
 from verify_rates._job.guarantees.run_rate import _views, class_of_run
@@ -86,9 +86,9 @@ def explain_setting(answer: Findings, in_table: Findings | None = None) -> Expla
 
     measure = ACCURACY if asked.question.goal.is_accuracy else question.measure
     tuning = answer._later.tuning or PendingTuning(
-        Tunings({"": tuning_question(asked, measure, None)}, Pool(jobs=1)), ""
+        Tunings({"": choose(asked, measure=measure)}, {"": plan_tuning(asked)}, Pool(jobs=1)), ""
     )
-    if tuning.question.schedule:
+    if tuning.plan.rate_formula:
         raise _refusal("a schedule has no single learning rate to search")
     if not math.isfinite(tuning.runs.steps):
         raise _refusal(f"the runs have no tuned time: {tuning.runs.shortfall or 'they aim at a last value'}")
@@ -101,7 +101,7 @@ def explain_setting(answer: Findings, in_table: Findings | None = None) -> Expla
         raise _refusal("the first of the tuned runs diverges")
 
     changes = list(list_changes(question, met, setup))
-    if tuning.question.measure != question.measure and met.error > 0:
+    if tuning.measure != question.measure and met.error > 0:
         changes.insert(0, change_target(question, met.error, share))
     period = cast(Rate, bounded.rate).steps_per_round
     rates = question.hyper["gamma"], cast(float, of_runs.hyper["gamma"])
@@ -111,7 +111,7 @@ def explain_setting(answer: Findings, in_table: Findings | None = None) -> Expla
     if not others:  # a steep direction limits the learning rate even if the steps hardly show it
         question = replace(question, largest_rate=max(rates))
     rounds = proved_steps / period, steps / period
-    key = [repr(met), share, question.measure, tuning.question.measure, question.take, sorted(question.open_names)]
+    key = [repr(met), share, question.measure, tuning.measure, question.take, sorted(question.open_names)]
     key += [repr(question.arguments), question.method.name, question.largest_rate, question.target, *rounds]
 
     def estimate() -> tuple[list[tuple], list[str]]:

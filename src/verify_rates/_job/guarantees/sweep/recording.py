@@ -195,9 +195,7 @@ def _record_tuned_runs(timing: Timing, meter: Meter, given: Sequence[str]) -> Tu
     if meter.has_varying_messages and timing.tuned_runs:
         meter = Meter(timing.tuned_runs, timing.tuned_clock)
     defaults = {name: value for name, value in setup.method.hyper._field_defaults.items() if name not in given}
-    if (
-        follows_speeds(tuning.question.asked) and timing.clock and timing.clock.is_asynchronous
-    ):  # its tau follows the network
+    if follows_speeds(tuning.asked) and timing.clock and timing.clock.is_asynchronous:  # its tau follows the network
         defaults.pop("tau", None)
     if has_epochs(setup.method):  # they decide H
         defaults.pop("H", None)
@@ -206,7 +204,7 @@ def _record_tuned_runs(timing: Timing, meter: Meter, given: Sequence[str]) -> Tu
     (low, high), clock = runs.interval, timing.tuned_clock
     seeds = cast(int, runs.run.get("seeds", 0))
     return Tuned(
-        measure=tuning.question.measure,
+        measure=tuning.measure,
         values=values if runs.hyper else {},
         chosen=[name for name in runs.hyper if name not in given],
         cost=meter.cost(runs.steps),
@@ -216,7 +214,7 @@ def _record_tuned_runs(timing: Timing, meter: Meter, given: Sequence[str]) -> Tu
         cut_at=meter.cost(runs.least_steps if math.isnan(runs.steps) else math.inf),
         predicted=meter.cost(runs.predicted_steps),
         uploads=meter.uploads(runs.steps),
-        schedule=tuning.question.schedule,
+        schedule=tuning.plan.rate_formula,
         seeds=seeds if is_random(setup) else min(seeds, 1),
         were_run=bool(runs.hyper or runs.least_steps),
         has_given_rate=tuning.has_given_rate,

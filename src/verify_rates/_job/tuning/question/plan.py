@@ -6,8 +6,10 @@ A ``Link`` is one network, with its latency and bandwidth, and an ``Axis`` is a 
 import math
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
+from typing import NamedTuple
 
 from verify_rates._job.experiment.question import Question
+from verify_rates._job.experiment.times import steps_per_round
 from verify_rates._job.pricing.axes import Axis, Link
 from verify_rates._job.pricing.network import Network
 from verify_rates._job.pricing.sample_time import with_scaled_compute
@@ -15,6 +17,7 @@ from verify_rates._job.pricing.settings import BATCH_COUNTS
 from verify_rates._job.pricing.values import as_numbers
 from verify_rates._job.tuning.question.entries import Entry
 from verify_rates.errors import UsageError, whole
+from verify_rates.solvers._engine.history import Setup
 from verify_rates.theory._timeline.participation.rounds import Rounds
 
 SCHEDULES = CONSTANT, LINEAR = "constant", "linear"
@@ -23,6 +26,13 @@ ANY_LINK = Link(math.inf, math.inf)  # the one key of a search without axes; not
 MOST_SEEDS = 256  # of a reported time
 MOST_SEEDS_ON_A_MAP = 64  # since it has many cells
 MIN_SEEDS = 3  # one seed is the default of simulate, and gives no interval
+
+
+class Budget(NamedTuple):
+    """The values are to give the best value of this measure after so many steps."""
+
+    steps: int
+    measure: str
 
 
 @dataclass(frozen=True)
@@ -41,11 +51,13 @@ class Plan:
     formula_seconds : for the search of a theorem that is not stored.
     batches : the numbers of batches that a gradient may average.
     schedule : of the step size.
-    rates_at : gives the user's own schedule for a step size.  It does not depend on the length of a run.
+    rate_formula : the user's own schedule in the tuned gamma, such as "gamma/(1 + t)".
+    rates_at : gives its values.  They do not depend on the length of a run.
     budget : in a race to a loss, the target is the loss that the first method has after so many steps.
-    most_rounds : a run that needs more is cut.
+    last_value : what the values are tuned for, if that is not the time to the target.
+    max_steps : a run that needs more is cut.
     cores : those that the seeds of one run may use.
-    rounds : those of one experiment, if its own network decides who takes part.
+    setup : that of the first step, if one experiment is tuned.  It remembers the step function of that time.
     is_map : the answer is a table over one or two quantities, such as tau and delta.  Each axis is then one network.
         Its bounds are not tested by runs, and get no hard function as a lower bound.
     any_delays : a bound must hold if the delay of each message is anything from 0 to tau.
@@ -60,11 +72,13 @@ class Plan:
     formula_seconds: float | None = None
     batches: tuple[int, ...] = BATCH_COUNTS
     schedule: str = CONSTANT
+    rate_formula: str = ""
     rates_at: Callable[[float], object] | None = field(default=None, repr=False)
     budget: int | None = None
-    most_rounds: float = math.inf
+    last_value: Budget | None = None
+    max_steps: float = math.inf
     cores: int = 1
-    rounds: Rounds | None = None
+    setup: Setup | None = field(default=None, repr=False)
     is_map: bool = False
     any_delays: bool = False
 
@@ -77,6 +91,25 @@ class Plan:
     def varied(self) -> list[str]:
         """The values of a link that the search sets, so that they are no defaults."""
         return [name for name in Link._fields if self.is_map or len({getattr(one, name) for one in self.links}) > 1]
+
+    @property
+    def first_step(self) -> Setup:
+        assert self.setup is not None
+        return self.setup
+
+    @property
+    def rounds(self) -> Rounds | None:
+        """Those of one experiment, if its own network decides who takes part."""
+        arrivals = self.setup and self.setup.options.get("delays")
+        return arrivals if isinstance(arrivals, Rounds) else None
+
+    @property
+    def most_rounds(self) -> float:
+        return math.ceil(self.max_steps / steps_per_round(self.setup)) if self.setup else self.max_steps
+
+    def rate_at(self, gamma: float) -> float | str:
+        """Return the learning rate of an experiment."""
+        return self.rate_formula.replace("gamma", repr(float(gamma))) if self.rate_formula else gamma
 
     @property
     def seed(self) -> int:
