@@ -49,7 +49,7 @@ from verify_rates.theory._symbolic.vectors.algebra import Form, exact, typed
 from verify_rates.theory._symbolic.vectors.records import PlainData, State
 from verify_rates.theory._worst_case.links import distinct_steps, initial_measure
 from verify_rates.theory._worst_case.potentials import chain_of, chain_question, potential_of
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 CLASS = "smooth_strongly_convex"
 MAX_STEPS_IN_MORE_DIGITS = 30  # where links have messages; beyond it doubles come first, which are four times as quick
@@ -116,7 +116,7 @@ def certify_chain(
     return _sealed(stated, links, numbers, in_more_digits(links, room), limit)
 
 
-def _question_of(method: str | Method, hyper: Mapping[str, object], **problem: Any) -> Question:
+def _question_of(method: str | Method, hyper: Mapping[str, object], **problem: Any) -> WorstCaseQuestion:
     """The question of a chain; Unsupported where its certificate has no place for an assumption."""
     question = chain_question(method, hyper, **problem)
     setting = question.setting
@@ -148,7 +148,7 @@ def in_more_digits(links: list[Link], room: Fraction) -> _Proposal:
     return _Proposal(Fraction(point.dual) * (1 + room / 2), potentials, multipliers)
 
 
-def _in_doubles(question: Question, room: Fraction) -> _Proposal:
+def _in_doubles(question: WorstCaseQuestion, room: Fraction) -> _Proposal:
     """Take the potentials from :func:`verify_rates.potential` instead.  Its links keep a margin."""
     chain = potential_of(replace(question, initial_value=1))
     if not chain.multipliers:
@@ -283,7 +283,7 @@ def confirm_chain(made: Mapping[str, Any], method: str | Method | None = None, *
     return sentence
 
 
-def _stated_question(chain: Mapping[str, Any], method: str | Method | None, functions: PlainData) -> Question:
+def _stated_question(chain: Mapping[str, Any], method: str | Method | None, functions: PlainData) -> WorstCaseQuestion:
     """The question that a chain describes, with the caller's method and measures where they are given."""
     about = chain["about"]
     hyper = {name: read_number(value) for name, value in about["hyper"].items()}
@@ -296,11 +296,11 @@ def _stated_question(chain: Mapping[str, Any], method: str | Method | None, func
 class _Traced:
     """The steps of a method in coordinates.  The first starts as a run does, and the others start from any state."""
 
-    question: Question
+    question: WorstCaseQuestion
     features: Features
 
     @cached_property
-    def in_fractions(self) -> Question:
+    def in_fractions(self) -> WorstCaseQuestion:
         """The question with every schedule as a list of fractions."""
         return replace(self.question, hyper=in_fractions(self.question.hyper, self.question.steps))
 

@@ -34,7 +34,7 @@ from verify_rates.theory._symbolic.scripts.random_round import Name
 from verify_rates.theory._symbolic.scripts.script import OWN, SAMPLES, Call, Script, Word
 from verify_rates.theory._symbolic.vectors.algebra import Coefficients, Vec, combination, exact
 from verify_rates.theory._typeset.numbers import rounded
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 CONVEX = ("convex", "strongly_convex", "smooth_strongly_convex")  # further functions that mu and L describe
 Data = dict[str, Any]  # a part of a certificate, as JSON has it
@@ -45,7 +45,7 @@ class NoCertificate(Refused):
     """No format can state this proof, so the checker was not asked."""
 
 
-def _question(certificate: Data, method: str | Method | None, measure: Measure | None) -> Question:
+def _question(certificate: Data, method: str | Method | None, measure: Measure | None) -> WorstCaseQuestion:
     """The question that a certificate names."""
     about = certificate["about"]
     hyper = {name: _number(value) for name, value in about["hyper"].items()}

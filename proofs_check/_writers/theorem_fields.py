@@ -53,7 +53,7 @@ from verify_rates.theory._lyapunov.rounds.round_question import rate_question
 from verify_rates.theory._lyapunov.rounds.shrunk_messages import method_named
 from verify_rates.theory._symbolic.scripts.random_round import Letter
 from verify_rates.theory._symbolic.vectors.algebra import exact
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 L = symbol("L")
 ENDS = {  # the low end and whether it is included; the same of the high end
@@ -381,7 +381,7 @@ def varying(values: Mapping[str, sp.Expr]) -> dict[str, sp.Expr]:
 
 def question_for(
     method: str | Method, assumed: Mapping[str, object], values: Mapping[str, sp.Expr], parameters: Sequence[Parameter]
-) -> Question:
+) -> WorstCaseQuestion:
     """A statement's question: the values of the method's and the problem's numbers, at some point of the region.
 
     What ``assumed`` does not name is not assumed, although ``rate`` would take a shared minimiser.

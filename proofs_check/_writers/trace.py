@@ -30,7 +30,7 @@ from verify_rates.theory._symbolic.interpreters.steps import at_exact, branches,
 from verify_rates.theory._symbolic.interpreters.worlds import world_of
 from verify_rates.theory._symbolic.reachable.invariants import first_state
 from verify_rates.theory._symbolic.vectors.algebra import Form, exact, typed
-from verify_rates.theory._worst_case.question import Question, question_of
+from verify_rates.theory._worst_case.question import WorstCaseQuestion, question_of
 from verify_rates.theory._worst_case.symbols import symbols_of
 
 FALL, MINUS = "fall of ", "minus "
@@ -60,7 +60,7 @@ def trace(
     )
 
 
-def _traced(q: Question, plain: bool) -> tuple[dict[str, Any], tuple[list[float], list[float], list[float]]]:
+def _traced(q: WorstCaseQuestion, plain: bool) -> tuple[dict[str, Any], tuple[list[float], list[float], list[float]]]:
     method, setting, steps, values = q.method, q.setting, q.steps, in_fractions(q.hyper, q.steps)
     initial, initial_value, measure, take, start = q.initial, q.initial_value, q.measure, q.take, q.start
     if not setting.mean_square and (setting.G2 is not None or setting.zeta2_sup is not None):

@@ -10,9 +10,9 @@ from collections.abc import Callable
 from typing import cast
 
 from verify_rates.solvers.method import _METHODS, Method, _BuiltIn, _is_built_in, get_method
-from verify_rates.solvers.methods._stalls import Stall, Task
+from verify_rates.solvers.methods._stalls import Stall, StallClass
 
-FindStall = Callable[[Task, tuple[object, ...]], Stall | None]
+FindStall = Callable[[StallClass, tuple[object, ...]], Stall | None]
 
 
 class Remark(enum.Enum):

@@ -19,7 +19,7 @@ with later():
 INSIDE = 1 - 1e-6  # of a limit of the class, so that rounding cannot cross it
 
 
-class Task(NamedTuple):
+class StallClass(NamedTuple):
     """The class: n workers whose curvatures lie between mu and L, and the limits of heterogeneity and start."""
 
     n: int
@@ -52,7 +52,7 @@ class Parabolas(NamedTuple):
     def first_gap(self) -> float:
         return float(self.lengths @ (self.curvatures.mean(axis=0) * self.minimiser**2)) / 2
 
-    def fitted(self, task: Task) -> Parabolas:
+    def fitted(self, task: StallClass) -> Parabolas:
         """Return the largest multiple whose heterogeneity, distance and gap are at most those of the task."""
         zeta2_star = self.lengths @ np.mean((self.curvatures * (self.minimiser - self.centres)) ** 2, axis=0)
         room = min(
@@ -82,7 +82,7 @@ def alike(curvatures: list[float], centres: list[float], lengths: list[int]) -> 
     return Parabolas(np.array([curvatures]), np.array([centres]), np.array(lengths))
 
 
-def mirror(task: Task, steepest: float = math.inf) -> Parabolas | None:
+def mirror(task: StallClass, steepest: float = math.inf) -> Parabolas | None:
     """Half of the workers have ``a/2 ||x - m||^2``, and the others ``b/2 ||x + m||^2``, with a > b.
 
     So 0 is no minimiser.  But at x and -x, their gradients are opposite up to the factor a/b.  That is a power of 2, so
@@ -99,7 +99,7 @@ def mirror(task: Task, steepest: float = math.inf) -> Parabolas | None:
     return Parabolas(np.array([[steep], [flat]]), np.array([[1.0], [-1.0]]), np.array([task.d]))
 
 
-def mirrored_adam(task: Task, *, decays: bool = False) -> Stall | None:
+def mirrored_adam(task: StallClass, *, decays: bool = False) -> Stall | None:
     """Each worker runs its own Adam, and the shared model moves only by a mean of their progress.
 
     With eps = 0, Adam ignores the scale of its gradients.  By induction, the two halves of ``mirror`` take opposite

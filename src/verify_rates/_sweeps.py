@@ -54,7 +54,7 @@ REFUSED = "refused: "
 Row = dict[str, Any]
 
 
-class Task(NamedTuple):
+class SweepPoint(NamedTuple):
     """One point.  ``stamp`` is the hash of the code and the data that it depends on."""
 
     method: Any
@@ -192,7 +192,7 @@ def rows_of(
     functions = own_functions(method, names)
     files = loaded_files() if functions else ()
     stamps = {each: stamp_of(method, each, files) for each in {names_in(*point.values()) for point in points}}
-    tasks = [Task(method.name, measure, point, files, stamps[names_in(*point.values())]) for point in points]
+    tasks = [SweepPoint(method.name, measure, point, files, stamps[names_in(*point.values())]) for point in points]
     problems = {name: own for name, own in FAMILIES.items() if name in names and not isinstance(own, type)}
     has_files = all(userfile.loaded(inspect.getfile(f)) for f in functions) and methods().get(method.name) == method
     contents = [fingerprint_of(problem) for problem in problems.values()]
@@ -234,13 +234,13 @@ def _analysis(measure: str) -> Any:
     return getattr(verify_rates, measure.replace("-", "_"))
 
 
-def _solve_with(method: Method, problems: Mapping[str, Oracle], task: Task) -> Row:
+def _solve_with(method: Method, problems: Mapping[str, Oracle], task: SweepPoint) -> Row:
     """Another process may know neither the method nor the user's problems by their names."""
     FAMILIES.update(problems)
     return _solve(task._replace(method=method))
 
 
-def _solve(task: Task) -> Row:
+def _solve(task: SweepPoint) -> Row:
     modules = userfile.load_all(task.files)
     method, analyse = get_method(task.method), _analysis(task.measure)
     if task.stamp and stamp_of(method, names_in(*task.point.values()), task.files) != task.stamp:

@@ -13,7 +13,7 @@ import verify_rates as vr
 from verify_rates._job.pricing.axes import Link
 from verify_rates._job.pricing.costs import Costs
 from verify_rates._job.pricing.settings import Choice
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 pytestmark = pytest.mark.slow
 
@@ -67,7 +67,7 @@ def test_all_prices_charge_the_bytes_that_are_sent(name, dtype):
     in_traffic = vr.traffic(name, hyper, d=D, dtype_bits=8 * wire_dtype.itemsize, **exchange).up_per_step / 8
     assert [np.mean(sent), in_summary] == pytest.approx(2 * [in_traffic], rel=HEADERS)
 
-    network = Network(compute=0, size=f"{D}:{dtype}", **BYTE_A_SECOND, **exchange)
+    network = StepPricer(compute=0, size=f"{D}:{dtype}", **BYTE_A_SECOND, **exchange)
     costs, choice = Costs(method, network, dict), Choice({key: hyper[key] for key in hyper.keys() - {"gamma"}})
     assert costs.bits_per_step(choice)[0] / 8 == pytest.approx(in_traffic)
     assert costs.seconds_per_step(Link(**BYTE_A_SECOND), choice) == pytest.approx(in_traffic)
@@ -97,7 +97,7 @@ def test_a_rank_whose_coin_shows_tails_sends_no_zeros(name, more):
 
 def test_a_comparison_counts_a_warm_up_on_the_same_exchange():
     """An all-reduce among four sends 1.5 vectors.  They enter the frozen squares, so they are not rounded."""
-    network = Network(compute=0, size="1024:bf16", n=4, collective="direct", compressor="topk:1", **BYTE_A_SECOND)
+    network = StepPricer(compute=0, size="1024:bf16", n=4, collective="direct", compressor="topk:1", **BYTE_A_SECOND)
     costs, choice = Costs(shipped()["one_bit_adam"], network, dict), Choice({"warmup": 2})
     sent, _ = costs.bits(choice, np.arange(4))
     assert np.diff(sent) == pytest.approx([1.5 * 32 * 1024, 1.5 * 32 * 1024, 3 * (32 + 10)])

@@ -140,7 +140,7 @@ def test_a_method_without_a_file_runs_here_and_is_not_kept(tmp_path):
 
 def test_a_worker_with_other_code_is_refused():
     with pytest.raises(vr.UsageError, match="other code"):
-        sweeps._solve(sweeps.Task("gd", "contraction", {"gamma": 1}, (), "another stamp"))
+        sweeps._solve(sweeps.SweepPoint("gd", "contraction", {"gamma": 1}, (), "another stamp"))
     with pytest.raises(vr.UsageError, match="other code"):
         pipeline._on_worker("matcha.1", "another key", {"suite": "quick", "seed": 0, "data": None, "files": []})
 

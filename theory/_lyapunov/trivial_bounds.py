@@ -24,7 +24,7 @@ from verify_rates.solvers._tracing.program import as_in_a_run
 from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.words import Kind
 from verify_rates.theory._symbolic.assumptions.setting import Setting
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 STEPS = 6000  # of the run
 SKEWS = np.geomspace(0.03, 1.5, 14)  # the usual value of the noise, over its standard deviation; one for each instance
@@ -32,7 +32,7 @@ MAX_WORKERS = 64
 NEARLY = 0.999  # a floor within this share of a trivial bound counts as trivial
 
 
-def warning_on(question: Question, floor: float) -> str:
+def warning_on(question: WorstCaseQuestion, floor: float) -> str:
     """Why a floor says nothing; empty if it is below the trivial bounds."""
     setting, size = question.setting, size_of(question.measure)
     if setting.minimiser or not (size or question.measure == "grad_norm"):
@@ -129,7 +129,7 @@ class _OnALine(ThroughOperate):
         return s / self.root_d
 
 
-def reached_by_a_run(question: Question) -> float | None:
+def reached_by_a_run(question: WorstCaseQuestion) -> float | None:
     """The mean of the measure, late in a run on the hardest of a few instances.  None if the run lacks a word.
 
     The first half of the run picks the instance, and the second half gives the value.  It is an estimate.

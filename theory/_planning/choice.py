@@ -11,7 +11,7 @@ from verify_rates.errors import UsageError, nearest
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._notation.units import ModelSize
-from verify_rates.theory._time_complexity.step_price import Network, sparse_message
+from verify_rates.theory._time_complexity.step_price import StepPricer, sparse_message
 
 UNREACHED = 1e300  # steps and seconds of what never reaches the target
 OPTIMUM, BEST_FOR_BOUND = "optimum", "best for the bound"  # in the data, and in print: runs may favour another choice
@@ -74,24 +74,24 @@ class Choices(Told):
     measure: str = ""  # the error that the target is a value of
     take: str = ""  # the iterates at which the claim bounds it
 
-    def _priced(self) -> Network:
+    def _priced(self) -> StepPricer:
         return priced_network(self.network, self.letters.get("n"), self.collective, self.compressor, self.dtype_bits)
 
-    def _steps_for(self, networks: Sequence[Network]) -> list[tuple[dict[str, float], float]]:
+    def _steps_for(self, networks: Sequence[StepPricer]) -> list[tuple[dict[str, float], float]]:
         """The settings that are worth trying on these networks, each with its steps."""
         return [(choice.hyper, choice.steps) for choice in self.table]
 
 
 def priced_network(
     link: Mapping[str, float], n: float | None, collective: str | None, compressor: str, dtype_bits: int
-) -> Network:
+) -> StepPricer:
     """Return the network that prices the steps.  ``link`` has the compute time, latency, bandwidth and size."""
     if compressor not in COMPRESSORS:
         raise nearest(str(compressor), COMPRESSORS, "compressor of a plan")
     size = ModelSize.of(round(8 * link["size"] / dtype_bits), dtype_bits)
     if collective and n is None:
         raise UsageError(f"the time of {collective} depends on the number of workers; give a problem or a value of n.")
-    network = Network(**{**link, "size": size}, collective=collective, n=None if n is None else int(n))
+    network = StepPricer(**{**link, "size": size}, collective=collective, n=None if n is None else int(n))
     return network.with_messages(partial(sparse_message, compressor))
 
 

@@ -11,7 +11,7 @@ from verify_rates._support.screen import COLUMNS
 from verify_rates._support.significant_digits import round_to_digits
 from verify_rates.theory._notation import units
 from verify_rates.theory._planning.advice import SHORT_ROUND, Advice
-from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.step_times import Hardware
 from verify_rates.theory._planning.utilisation import Utilisation
 from verify_rates.theory._timeline.transports import FASTEST_LINK, GLOO
 from verify_rates.theory._timeline.wire_formats import WIRE_DTYPES
@@ -53,7 +53,7 @@ class NextStep:
     torchft: str = ""
 
 
-def next_step(network: Network, shares: Utilisation, accumulate: int, *, may_overlap: bool) -> NextStep | None:
+def next_step(network: Hardware, shares: Utilisation, accumulate: int, *, may_overlap: bool) -> NextStep | None:
     """For the advice, if there is one beside DDP.  The user's loop averages ``accumulate`` batches a gradient."""
     if (advice := shares.advice) is None or advice.keeps_ddp:
         return None
@@ -70,7 +70,7 @@ def next_step(network: Network, shares: Utilisation, accumulate: int, *, may_ove
     )
 
 
-def _caveats(network: Network, advice: Advice, tau: int, memory: int) -> Iterator[str]:
+def _caveats(network: Hardware, advice: Advice, tau: int, memory: int) -> Iterator[str]:
     if tau:
         untried = f"; its authors tried at most {PUBLISHED_DELAY}" if tau > PUBLISHED_DELAY else ""
         sent = "fragment" if advice.fragments > 1 else "average"
@@ -104,7 +104,7 @@ def _method(advice: Advice, H: int) -> tuple[str, dict[str, float]]:
     return ("adam", {}) if _is_synchronous(advice, H) else _diloco(advice, H)
 
 
-def _command(network: Network, advice: Advice, accumulate: int, may_overlap: bool) -> str:
+def _command(network: Hardware, advice: Advice, accumulate: int, may_overlap: bool) -> str:
     """Only the learning rates are left open, so the race takes about a minute."""
     H = min(advice.batches // accumulate, MOST_LOCAL_STEPS)
     advised, hyper = _diloco(advice, H)
@@ -141,7 +141,7 @@ def _write_method(name: str, values: Mapping[str, float | str]) -> str:
     return shlex.quote(f"{name}({','.join(f'{key}={value}' for key, value in values.items())})")
 
 
-def _write_links(network: Network) -> Iterator[str]:
+def _write_links(network: Hardware) -> Iterator[str]:
     if isinstance(network.latency, np.ndarray):  # the workers are at places
         yield TABLE_OF_LINKS
     latency, bandwidth = network.slowest_link
@@ -156,7 +156,7 @@ def _is_synchronous(advice: Advice, H: int) -> bool:
     return H == 1 and not advice.overlaps and advice.bits >= 16
 
 
-def _optimizer(network: Network, advice: Advice, method: str, hyper: dict[str, float]) -> str:
+def _optimizer(network: Hardware, advice: Advice, method: str, hyper: dict[str, float]) -> str:
     options = []
     if advice.bits in WIRE_DTYPES:
         options.append(f"wire_dtype=torch.{FORMATS[advice.bits]}")
@@ -166,7 +166,7 @@ def _optimizer(network: Network, advice: Advice, method: str, hyper: dict[str, f
     return _call([f'vr.torch_optimizer("{method}"', "model.parameters()", "{" + settings + "}", *options])
 
 
-def _torchft(network: Network, advice: Advice, hyper: dict[str, float]) -> str:
+def _torchft(network: Hardware, advice: Advice, hyper: dict[str, float]) -> str:
     """As ``torchft.local_sgd.DiLoCo`` takes it, which sends the model's own numbers or else 8 bits."""
     alpha, beta = hyper.get("alpha", USUAL_OUTER[0]), hyper.get("beta", USUAL_OUTER[1])
     momentum = f", momentum={beta}, nesterov=True" if beta else ""

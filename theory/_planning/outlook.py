@@ -9,7 +9,7 @@ from verify_rates.solvers.method import _BuiltIn
 from verify_rates.theory._notation import units
 from verify_rates.theory._planning.advice import Advice
 from verify_rates.theory._planning.layout import duration, every
-from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.step_times import Hardware
 from verify_rates.theory._timeline.traffic import traffic
 
 DAY = 86400  # seconds
@@ -50,7 +50,7 @@ class Outlook:
                 yield f"{upgraded}, against {duration(faster.ddp_seconds)} with DDP. {exchange}"
 
 
-def outlook(network: Network, advice: Advice, steps: int, accumulate: int) -> Outlook:
+def outlook(network: Hardware, advice: Advice, steps: int, accumulate: int) -> Outlook:
     """A step averages ``accumulate`` batches."""
     real = network.in_training
     seconds = steps * accumulate * advice.seconds / advice.batches

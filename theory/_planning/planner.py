@@ -49,7 +49,7 @@ from verify_rates.theory._planning.ranges import (
     shares_down_to,
 )
 from verify_rates.theory._planning.sensitivity import Sensitivity, Values, sensitivity
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._timeline.tasks.message_sizes import FLOAT_BITS
 from verify_rates.theory._timeline.tasks.rounds import LONGEST_QUEUE
 from verify_rates.theory._timeline.transports import TRANSPORTS, UPLOADS
@@ -111,7 +111,7 @@ class Plan(Choices):
         """Which choice is best at other compute times, latencies and bandwidths: :func:`.sensitivity.sensitivity`."""
         return sensitivity(self, compute=compute, latency=latency, bandwidth=bandwidth)
 
-    def _steps_for(self, networks: Sequence[Network]) -> list[tuple[dict[str, float], float]]:
+    def _steps_for(self, networks: Sequence[StepPricer]) -> list[tuple[dict[str, float], float]]:
         claim = vars(self).get("_claim") or claims().get(self.claim)
         if claim is None:
             return super()._steps_for(networks)
@@ -273,7 +273,7 @@ def _steps_at(
 
 
 def _timed(
-    method: str, network: Network, points: Sequence[dict[str, float]], steps: list[float], shares: list[float | None]
+    method: str, network: StepPricer, points: Sequence[dict[str, float]], steps: list[float], shares: list[float | None]
 ) -> list[Choice]:
     choices = {}
     for places, settings in by_share(method, points):
@@ -286,7 +286,7 @@ def _timed(
 
 
 def _widened(
-    method: str, grid: Mapping[str, list[float]], listed: Collection[str], networks: Sequence[Network]
+    method: str, grid: Mapping[str, list[float]], listed: Collection[str], networks: Sequence[StepPricer]
 ) -> dict[str, list[float]]:
     """Extend the ranges that the user has not listed, until they hide the slowest of these networks."""
     plain = completed(method, mildest(grid))
@@ -300,7 +300,7 @@ def _widened(
     return {name: values if name in listed else wider.get(name, values) for name, values in grid.items()}
 
 
-def _overhead(method: str, varied: Collection[str], network: Network) -> float:
+def _overhead(method: str, varied: Collection[str], network: StepPricer) -> float:
     """Return how many entries of a whole vector cost as much as one kept entry, with its index and the download."""
     if "delta" not in varied:
         return 1.0

@@ -20,7 +20,7 @@ from verify_rates.theory._notation import units
 from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._planning.choice import UNREACHED, Choices, by_share, completed
 from verify_rates.theory._planning.ranges import at_the_edge, mildest
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 with later():
     from matplotlib.figure import Figure
@@ -94,7 +94,7 @@ class Sensitivity(Told):
 
 
 def _fastest(
-    method: str, points: Sequence[Mapping[str, float]], steps: np.ndarray, networks: Mapping[Cell, Network]
+    method: str, points: Sequence[Mapping[str, float]], steps: np.ndarray, networks: Mapping[Cell, StepPricer]
 ) -> dict[Cell, int]:
     """Return the place of the fastest point on each network.  The first one wins a tie."""
     group_of = {place: (places, settings) for places, settings in by_share(method, points) for place in places}

@@ -30,7 +30,7 @@ DDP_BUCKET = 25 * 2**20  # bytes, by PyTorch's default
 
 
 @dataclass(frozen=True)
-class Network:
+class Hardware:
     """Workers, their links and their model.  Latency and bandwidth are numbers, texts or tables."""
 
     compute: float
@@ -47,7 +47,7 @@ class Network:
         bandwidth = table(self.bandwidth, "bandwidth", units.bits_per_second)
         return Link(float(_between_workers(latency).max()), float(_between_workers(bandwidth).min()))
 
-    def with_upgrade(self, bandwidth: float) -> Network:
+    def with_upgrade(self, bandwidth: float) -> Hardware:
         """A copy whose slowest links have this bandwidth, in both directions."""
         least, given = self.slowest_link.bandwidth, table(self.bandwidth, "bandwidth", units.bits_per_second)
         if bandwidth <= least:
@@ -60,7 +60,7 @@ class Network:
         """In the steady state.  Compressed messages are summed by the collective or all-gathered, whichever is faster.
         A real exchange has its own rules.
 
-        >>> Network(compute=1, latency=2, bandwidth=8, size=4, n=2).seconds_per_step(Row(1, 0, Compression.NONE))
+        >>> Hardware(compute=1, latency=2, bandwidth=8, size=4, n=2).seconds_per_step(Row(1, 0, Compression.NONE))
         9.0
         """
         if row.compression in self._of_rounded:
@@ -88,7 +88,7 @@ class Network:
         return accumulate * self.compute + max(self.travel - _BACKWARD * self.compute, last_bucket.travel)
 
     @cached_property
-    def _of_rounded(self) -> dict[Compression, Network]:
+    def _of_rounded(self) -> dict[Compression, Hardware]:
         """The same network with a model that is as long as a rounded one, where such numbers are all-reduced."""
         if self.collective in TRANSPORTS:
             return {Compression.BITS_8: self.in_bits(8)} if self.collective == DIRECT else {}
@@ -98,7 +98,7 @@ class Network:
         return {one: replace(self, size=size, collective=carrier) for one, size in sizes.items()}
 
     @cached_property
-    def in_training(self) -> Network:
+    def in_training(self) -> Hardware:
         """The same workers and links, with the exchange that ``torch_optimizer`` would use."""
         if self.collective in TRANSPORTS:
             bits = wire_bits(self.bits, self.collective)
@@ -106,7 +106,7 @@ class Network:
         direct = self._priced.replace(collective=self.collective).on_transport(DIRECT)
         return replace(self, bandwidth=direct.given["bandwidth"], collective=DIRECT)
 
-    def in_bits(self, bits: int, fragments: int = 1) -> Network:
+    def in_bits(self, bits: int, fragments: int = 1) -> Hardware:
         """A copy whose model has numbers of this length, and is one of so many fragments."""
         return replace(self, size=units.ModelSize.of(math.ceil(self.entries / fragments), bits))
 
@@ -121,9 +121,11 @@ class Network:
         return round(8 * units.number_bytes(self.size))
 
     @cached_property
-    def _priced(self) -> prices.Network:
+    def _priced(self) -> prices.StepPricer:
         size = units.ModelSize.of(self.entries, self.bits)
-        return prices.Network(compute=self.compute, latency=self.latency, bandwidth=self.bandwidth, size=size, n=self.n)
+        return prices.StepPricer(
+            compute=self.compute, latency=self.latency, bandwidth=self.bandwidth, size=size, n=self.n
+        )
 
     def _time_round(self, row: Row, collective: str) -> float:
         compressor = row.compression.compressor(self.entries)

@@ -28,7 +28,7 @@ from verify_rates.theory._planning.advice import Advice, Reordering, Stage, Way,
 from verify_rates.theory._planning.layout import _rounded, duration, every, in_batches
 from verify_rates.theory._planning.outlook import Outlook
 from verify_rates.theory._planning.rows import ROUNDED, Compression, Row
-from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.step_times import Hardware
 from verify_rates.theory._symbolic.assumptions.sentences import listed
 from verify_rates.theory._timeline.exchange import table, workers_of_a_region
 from verify_rates.theory._timeline.transports import DIRECT, TRANSPORTS
@@ -46,7 +46,7 @@ RING = "ring"
 MOST_REORDERED = 8  # places; all their rings are tried
 WORTH_REORDERING = 1.25  # gain in the least bandwidth of the ring
 
-Carried = tuple[Network, Compression]  # a message, as its time is computed
+Carried = tuple[Hardware, Compression]  # a message, as its time is computed
 
 
 @dataclass(frozen=True)
@@ -178,7 +178,7 @@ def percent(share: float) -> str:
 
 
 def utilisation(
-    network: Network,
+    network: Hardware,
     lengths: Sequence[int],
     *,
     may_overlap: bool = True,
@@ -221,7 +221,7 @@ def utilisation(
     return replace(shares, advice=advice, stages=stages, reordering=reordering)
 
 
-def _keeping_ddp(network: Network, accumulate: int) -> Advice | None:
+def _keeping_ddp(network: Hardware, accumulate: int) -> Advice | None:
     """None unless DDP keeps the workers busy.  Where it does not, every other advice is faster."""
     seconds = network.seconds_with_ddp(accumulate)
     share, plain_share = accumulate * network.compute / seconds, network.compute / (network.compute + network.travel)
@@ -230,7 +230,7 @@ def _keeping_ddp(network: Network, accumulate: int) -> Advice | None:
     return Advice(accumulate, seconds, network.bits, False, share, plain_share, keeps_ddp=True)
 
 
-def _messages(network: Network) -> dict[str, Carried]:
+def _messages(network: Hardware) -> dict[str, Carried]:
     """The model's own numbers, the shorter ones that its collective can carry, and top-k."""
     carried = [one for one in ROUNDED if one.bits and wire_bits(one.bits, network.collective) == one.bits]
     shorter = [one for one in carried if (one.bits or 0) < network.bits]
@@ -240,7 +240,7 @@ def _messages(network: Network) -> dict[str, Carried]:
     return messages | {str(one): (network, one) for one in (*shorter, Compression.TOP_K)}
 
 
-def _ways(network: Network, messages: dict[str, Carried], may_overlap: bool, least: int) -> tuple[Way, ...]:
+def _ways(network: Hardware, messages: dict[str, Carried], may_overlap: bool, least: int) -> tuple[Way, ...]:
     """For the formats of ``wire_dtype``, with multiples of ``least`` batches.
 
     A quantiser takes twice the memory and 8 times the CPU time, and the steps that top-k costs depend on the model.
@@ -255,14 +255,14 @@ def _ways(network: Network, messages: dict[str, Carried], may_overlap: bool, lea
     return tuple(ways)
 
 
-def _busy_from(network: Network, compression: Compression, overlaps: bool, least: int) -> int | None:
+def _busy_from(network: Hardware, compression: Compression, overlaps: bool, least: int) -> int | None:
     """The shortest round that keeps the workers busy, among the multiples of ``least`` batches."""
     exchange = _exchange("", network, compression, overlaps, ())
     batches = exchange.hidden_from if overlaps else exchange.mostly_from
     return batches and least * math.ceil(batches / least)
 
 
-def _reordering(network: Network, places: Sequence[str], advised: Way, least: int) -> Reordering | None:
+def _reordering(network: Hardware, places: Sequence[str], advised: Way, least: int) -> Reordering | None:
     """The gain of the widest ring, for the advised bits or else for the fewest that go round a ring."""
     order = _widest_ring(network) if places else None
     if order is None:
@@ -277,7 +277,7 @@ def _reordering(network: Network, places: Sequence[str], advised: Way, least: in
     return Reordering(tuple(places[k] for k in order), Way(bits, advised.overlaps, after), before, advised.bits)
 
 
-def _widest_ring(network: Network) -> tuple[int, ...] | None:
+def _widest_ring(network: Hardware) -> tuple[int, ...] | None:
     """The order with the most bandwidth on its thinnest link, and then the least latency; None if it gains little."""
     if network.collective != RING or network.n > MOST_REORDERED:
         return None
@@ -292,7 +292,7 @@ def _widest_ring(network: Network) -> tuple[int, ...] | None:
     return best if merit(best)[0] >= WORTH_REORDERING * merit(given)[0] else None
 
 
-def _link_tables(network: Network) -> tuple[np.ndarray, np.ndarray]:
+def _link_tables(network: Hardware) -> tuple[np.ndarray, np.ndarray]:
     """The latency and the bandwidth from each worker to each other one."""
     latency = table(network.latency, "latency", units.seconds)
     bandwidth = table(network.bandwidth, "bandwidth", units.bits_per_second)
@@ -300,7 +300,7 @@ def _link_tables(network: Network) -> tuple[np.ndarray, np.ndarray]:
     return np.broadcast_to(latency, shape), np.broadcast_to(bandwidth, shape)
 
 
-def _scope(network: Network, places: Sequence[str]) -> str:
+def _scope(network: Hardware, places: Sequence[str]) -> str:
     size = units.with_prefix(units.size_bytes(network.size), "B")
     where = f"in {listed(list(places))}" if places else f"on {network.n} workers"
     model = f"any {size} model in {network.bits} bits that takes {duration(network.compute)} per batch {where}"
@@ -310,7 +310,7 @@ def _scope(network: Network, places: Sequence[str]) -> str:
     return " ".join([holds, _links_in_words(network, places), _how_averaged(network)]).rstrip()
 
 
-def _links_in_words(network: Network, places: Sequence[str]) -> str:
+def _links_in_words(network: Hardware, places: Sequence[str]) -> str:
     latency, bandwidth = network.slowest_link
     _, bandwidths = _link_tables(network)
     links = {pair: bandwidths[pair] for pair in permutations(range(len(places)), 2)}
@@ -325,7 +325,7 @@ def _links_in_words(network: Network, places: Sequence[str]) -> str:
     return f"The links carry {at_least}{_rate(bandwidth)}, with a latency of {at_most}{delay}."
 
 
-def _how_averaged(network: Network) -> str:
+def _how_averaged(network: Hardware) -> str:
     """A table of links could suggest that a worker sends on all of its links at once."""
     in_turn = ", and a worker sends on one link at a time" * isinstance(network.bandwidth, np.ndarray | list | tuple)
     if network.collective in TRANSPORTS:
@@ -341,13 +341,13 @@ def _rate(bandwidth: float) -> str:
     return units.with_prefix(round_to_digits(bandwidth, 3), "bit/s")
 
 
-def _seconds(network: Network, compression: Compression, overlaps: bool, H: int) -> float:
+def _seconds(network: Hardware, compression: Compression, overlaps: bool, H: int) -> float:
     """Of a step, in rounds of H steps."""
     return network.seconds_per_step(Row(H, int(overlaps), compression))
 
 
 def _exchange(
-    message: str, network: Network, compression: Compression, overlaps: bool, lengths: Sequence[int]
+    message: str, network: Hardware, compression: Compression, overlaps: bool, lengths: Sequence[int]
 ) -> Exchange:
     seconds = cache(partial(_seconds, network, compression, overlaps))
 

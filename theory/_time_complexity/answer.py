@@ -24,7 +24,7 @@ from verify_rates.theory._notation.units import bits_per_second, seconds
 from verify_rates.theory._time_complexity.best_time import OCTAVES, Best, Choices, least_seconds
 from verify_rates.theory._time_complexity.law import COUNTS, Law
 from verify_rates.theory._time_complexity.order import COSTS, Order
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._time_complexity.wording import Wording
 from verify_rates.theory._timeline.arguments import INSTANT
 from verify_rates.theory._timeline.exchange import MOST_IN_FORMULA, table
@@ -43,7 +43,7 @@ class InSeconds(Plain):
     """
 
     law: Law
-    network: Network
+    network: StepPricer
     values: Mapping[str, float] | None = None
     eps: float | None = None
 
@@ -96,7 +96,7 @@ class InSeconds(Plain):
         shares = (self.network.least_share, 1) if "delta" in self.law.settings else (1,)
         is_shrinking = not self._step.xreplace({symbol("delta"): 0}).has(symbol("T_bw"))
 
-        def of_step(network: Network, share: float = 1) -> float:
+        def of_step(network: StepPricer, share: float = 1) -> float:
             return network.seconds_per_step(self.law.method, least | self.law.message(share))
 
         steps = np.asarray(self.law.steps_per_round(least)).item()
@@ -243,7 +243,7 @@ def _kind_of(name: str) -> sp.Symbol:
     return symbol(next((COSTS[kind] for start, kind in kinds.items() if name.startswith(start)), name))
 
 
-def _doubled(network: Network) -> dict[str, dict[str, object]]:
+def _doubled(network: StepPricer) -> dict[str, dict[str, object]]:
     """The arguments of a network with which each cost is twice as large."""
     given = network.given
     times = given["compute"] if isinstance(given["compute"], list | tuple) else [given["compute"]]

@@ -16,7 +16,7 @@ import numpy as np
 
 from verify_rates.errors import UsageError
 from verify_rates.theory._time_complexity.law import Law
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 OCTAVES = 20  # H, tau and 1/delta are searched up to 2**OCTAVES
 FINER, PASSES = 9, 2  # values between the neighbours of the best one, in each further pass
@@ -40,7 +40,7 @@ class Best(NamedTuple):
     regime: str = ""
 
 
-def least_seconds(law: Law, network: Network, values: Mapping[str, float], eps: float, choices: Choices) -> Best:
+def least_seconds(law: Law, network: StepPricer, values: Mapping[str, float], eps: float, choices: Choices) -> Best:
     """Over the step size and the law's settings.  A setting without choices is searched on finer and finer grids."""
     constants = tuple((name, float(values[name])) for name in law.letters if values.get(name) is not None)
     axes = {name: _first_axis(name, network, choices) for name in law.settings}
@@ -52,7 +52,7 @@ def least_seconds(law: Law, network: Network, values: Mapping[str, float], eps: 
     return best
 
 
-def _first_axis(name: str, network: Network, choices: Choices) -> tuple[float, ...]:
+def _first_axis(name: str, network: StepPricer, choices: Choices) -> tuple[float, ...]:
     if name in choices:
         is_allowed = {"delta": lambda x: 0 < x <= 1, "H": lambda x: x == int(x) >= 1, "tau": lambda x: x == int(x) >= 0}
         if not len(choices[name]) or not all(map(is_allowed[name], choices[name])):
@@ -83,7 +83,7 @@ def _grid(axes: Axes) -> dict[str, np.ndarray]:
     return dict(zip(axes, np.meshgrid(*axes.values(), indexing="ij"), strict=True))
 
 
-def _on_grid(law: Law, network: Network, constants: tuple[tuple[str, float], ...], eps: float, axes: Axes) -> Best:
+def _on_grid(law: Law, network: StepPricer, constants: tuple[tuple[str, float], ...], eps: float, axes: Axes) -> Best:
     gammas, rounds = _promised(law, constants, eps, tuple(axes.items()))
     steps = rounds * np.asarray(law.steps_per_round(_grid(axes)))
     counts = _grid({name: axis for name, axis in axes.items() if name != "delta"})

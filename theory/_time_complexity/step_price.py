@@ -1,9 +1,9 @@
-"""The price of a step: its seconds on a network.  Comparisons, plans, theorems and plots all ask ``Network`` for it.
+"""The price of a step: its seconds on a network.  Comparisons, plans, theorems and plots all ask ``StepPricer`` for it.
 
 A search tries thousands of values of the local steps H and the delay tau, and a time line for each would be slow.  So
 ``_Paced`` reads the tasks of a round once, with H and tau as symbols ("letters"), and evaluates that ``LetteredRound``
 on arrays.  Small values that it does not cover, and methods that have no such round, are read value by value.
-``Network.sending`` turns the share that a message keeps into a compressor.
+``StepPricer.sending`` turns the share that a message keeps into a compressor.
 """
 
 import copy
@@ -32,7 +32,7 @@ from verify_rates.theory._timeline.encoding import without_time
 from verify_rates.theory._timeline.exchange import table, too_long, workers_of_a_region
 from verify_rates.theory._timeline.line import rounds_of, timeline
 from verify_rates.theory._timeline.participation.rule import PARTICIPATION, rule_in
-from verify_rates.theory._timeline.question import _BACKWARD, Question, _changing, asked
+from verify_rates.theory._timeline.question import _BACKWARD, TimeQuestion, _changing, asked
 from verify_rates.theory._timeline.random_pace import RandomTimes
 from verify_rates.theory._timeline.symbolic_round import BASE, LetteredRound, lettered_round
 from verify_rates.theory._timeline.symbolic_timeline import SHARE, TimeLineInLetters, entries_of, in_letters
@@ -48,10 +48,10 @@ OTHER_PRICE = 1.25  # the factor from which an answer names the price of a real 
 Messages = Callable[[int, float], str | Compressor | None]  # by the entries and the share; None sends whole vectors
 
 
-class Network:
+class StepPricer:
     """The keyword arguments of :func:`verify_rates.timeline`.  Bad ones raise UsageError at once.
 
-    >>> network = Network(compute=1, latency=6, bandwidth=8, size=4)
+    >>> network = StepPricer(compute=1, latency=6, bandwidth=8, size=4)
     >>> network.seconds_per_step("local_sgd", {"H": 5})
     3.0
     """
@@ -71,9 +71,9 @@ class Network:
         self._messages: Messages | None = None
         self._random: RandomTimes | None = None
 
-    def replace(self, **changed: Any) -> Network:
+    def replace(self, **changed: Any) -> StepPricer:
         """A copy with other arguments."""
-        other = Network(**self.given | changed)
+        other = StepPricer(**self.given | changed)
         other._rounds = self._rounds
         other._messages = self._messages
         other._random = self._random
@@ -81,13 +81,13 @@ class Network:
 
     def with_random_times(
         self, distribution: str | tuple[str | float, ...], bandwidths: tuple[float, ...] = ()
-    ) -> Network:
+    ) -> StepPricer:
         """A copy whose compute times are drawn.  Its own times must be their means, which formulas go on using."""
         other = self.replace()
         other._random = RandomTimes(distribution, bandwidths=bandwidths)
         return other
 
-    def with_batches(self, count: float) -> Network:
+    def with_batches(self, count: float) -> StepPricer:
         """A copy whose gradients take so many times the batches.  Buckets are ready only during the last batch."""
         other = copy.copy(self)  # a search makes thousands, and their arguments need no new check
         given = self.given["compute"]
@@ -101,7 +101,7 @@ class Network:
             other._random = self._random._replace(batches=count * self._random.batches)
         return other
 
-    def with_messages(self, messages: Messages) -> Network:
+    def with_messages(self, messages: Messages) -> StepPricer:
         """A copy on which these compressors take the place of top-k and rand-k."""
         other = self.replace()
         other._messages = messages
@@ -196,7 +196,7 @@ class Network:
         """The workers that share one link to the others."""
         return workers_of_a_region(self.given.get("collective"))
 
-    def on_transport(self, name: str) -> Network:
+    def on_transport(self, name: str) -> StepPricer:
         """A copy with a real exchange.  The direct one ignores regions, so their link carries every pair across it."""
         other = self.replace(collective=name)
         if name != DIRECT or self.region == 1:
@@ -204,7 +204,7 @@ class Network:
         n, bandwidth = self.given["n"], table(self.given["bandwidth"], "bandwidth", units.bits_per_second)
         return other.replace(bandwidth=bandwidth * (n - 1) / (self.region * (n - self.region)))
 
-    def on_real_exchanges(self, price: Callable[[Network], float], subject: str = "A step") -> str:
+    def on_real_exchanges(self, price: Callable[[StepPricer], float], subject: str = "A step") -> str:
         """A sentence on the transports whose price differs much from this network's; empty if none does."""
         here, others = price(self), []
         ways = {name: f"collective={name!r}" for name in TRANSPORTS}  # commands turn these into options (`Hint`)
@@ -272,7 +272,7 @@ class _Paced:
     rounds: dict[object, LetteredRound | None]
     random: RandomTimes | None = None
 
-    def question(self, hyper: Mapping[str, ArrayLike]) -> Question:
+    def question(self, hyper: Mapping[str, ArrayLike]) -> TimeQuestion:
         if self.random is None:
             return asked(self.method, hyper, **self.given)
         given = dict(self.given)
@@ -328,7 +328,7 @@ class _Paced:
             return float(expected_time(self.method, hyper, **self.given).seconds_per_step)
         return timeline(self.method, hyper, steps=1, **self.given).seconds_per_step
 
-    def round(self, question: Question, letters: tuple[str, ...]) -> LetteredRound | None:
+    def round(self, question: TimeQuestion, letters: tuple[str, ...]) -> LetteredRound | None:
         """None if it has no form in letters."""
         on_problem = question.method.shapes, question.method._pass_batches, question.n
         key = (self.method.step, on_problem, repr(question.hyper), letters, repr(question.workers))
@@ -340,7 +340,7 @@ class _Paced:
         return self.rounds[key]
 
 
-def _graphs_make_up(question: Question) -> bool:
+def _graphs_make_up(question: TimeQuestion) -> bool:
     """Whether gossips overlap, and a cheap graph may make up for a dear one.  The mean of their paces is then wrong."""
     matchings = {len({one.round for one in sent}) for _, sent in question.workers.carriers["gossip"]}
     if len(matchings) == len(set(question.costs.compute)) == 1 and not question.costs.links:
@@ -351,7 +351,7 @@ def _graphs_make_up(question: Question) -> bool:
     return len(set(steps)) < len(steps)
 
 
-def _for_each_graph(question: Question) -> list[tuple[float, Question]]:
+def _for_each_graph(question: TimeQuestion) -> list[tuple[float, TimeQuestion]]:
     """The graphs that a step may draw, with their chances, each as if it were drawn in every step."""
     carriers = question.workers.carriers
     if len(carriers.get("gossip", ())) < 2:

@@ -22,7 +22,7 @@ import numpy as np
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
 from verify_rates.solvers.method import Method
-from verify_rates.theory._timeline.question import Question, asked, takes
+from verify_rates.theory._timeline.question import TimeQuestion, asked, takes
 from verify_rates.theory._timeline.tasks.events import ALONE, Value, Work, Workers, structure
 from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.tasks.periods import period_steps, require_steady
@@ -150,7 +150,7 @@ def expected_time(
     return Expected(mean, mean, mean, len(chain.states))
 
 
-def _of_slowest(q: Question) -> Question:
+def _of_slowest(q: TimeQuestion) -> TimeQuestion:
     """Let the slowest worker stand for all, if they meet only in averages.
 
     Its clocks are then never ahead of another's, so each average waits for it alone.  The leads of the others would

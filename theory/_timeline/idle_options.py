@@ -9,14 +9,14 @@ from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._tracing.declarations import AVERAGES
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
-from verify_rates.theory._timeline.question import Question, asked
+from verify_rates.theory._timeline.question import TimeQuestion, asked
 from verify_rates.theory._timeline.tasks.long_rounds import short_round
 from verify_rates.theory._timeline.tasks.periods import constants, words_used
 
 OF_THE_EXCHANGE = ("encode", "buckets", "collective", "topology", "n", "size")
 
 
-def idle_options(q: Question) -> Iterator[tuple[str, str]]:
+def idle_options(q: TimeQuestion) -> Iterator[tuple[str, str]]:
     """Yield the name of each, and what the method does not do."""
     if q.costs.encode > 0 and "compress" not in q.words:
         yield "encode", "compresses nothing"

@@ -20,7 +20,7 @@ from verify_rates.solvers.method import Method, get_method
 from verify_rates.theory._measurements.profiles import Profile
 from verify_rates.theory._notation import units
 from verify_rates.theory._notation.result_base import Told
-from verify_rates.theory._timeline.question import Costs, Question, asked, takes
+from verify_rates.theory._timeline.question import Costs, TimeQuestion, asked, takes
 from verify_rates.theory._timeline.tasks import simulate
 from verify_rates.theory._timeline.tasks.periods import constants, period_steps
 from verify_rates.theory._timeline.tasks.simulate import Cost
@@ -321,7 +321,9 @@ def among_drawn_workers(method: str | Method, hyper: Hyper, given: Mapping[str, 
     return stragglers(method, hyper, **{**given, "compute": times}, steps=steps)
 
 
-def _times_by_round(q: Question, kinds: Sequence[Durations], steps: int, rng: np.random.Generator) -> list[list[float]]:
+def _times_by_round(
+    q: TimeQuestion, kinds: Sequence[Durations], steps: int, rng: np.random.Generator
+) -> list[list[float]]:
     """Return the times of all gradients at each place of the sample."""
     rounds = math.ceil(steps / period_steps(q.method, q.hyper))
     times = []

@@ -20,7 +20,7 @@ import numpy as np
 
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.theory._timeline.formulas import simple_cycles
-from verify_rates.theory._timeline.question import Costs, Question
+from verify_rates.theory._timeline.question import Costs, TimeQuestion
 from verify_rates.theory._timeline.tasks.cycles import cycle_ratio
 from verify_rates.theory._timeline.tasks.periods import period_steps
 from verify_rates.theory._timeline.tasks.rounds import Task, periodic_tasks
@@ -97,7 +97,7 @@ class LetteredRound:
         return cycle_ratio(len(self.tasks), sources, targets, times.tolist(), tokens.astype(int).tolist()).ratio
 
 
-def lettered_round(question: Question, letters: Sequence[str]) -> LetteredRound:
+def lettered_round(question: TimeQuestion, letters: Sequence[str]) -> LetteredRound:
     """The round of a question for all values of these letters.  Unsupported if it has no one form."""
     base = {name: BASE[name] for name in letters}
     first = _read(question, base)
@@ -136,7 +136,7 @@ def lettered_round(question: Question, letters: Sequence[str]) -> LetteredRound:
     raise no_form
 
 
-def _read(question: Question, values: Mapping[str, int]) -> _Read:
+def _read(question: TimeQuestion, values: Mapping[str, int]) -> _Read:
     hyper = question.method.hypers(**question.hyper._asdict() | dict(values))
     tasks = periodic_tasks(question.method, hyper, question.workers)
     waits = _waits(tasks)

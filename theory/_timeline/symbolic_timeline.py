@@ -24,7 +24,7 @@ from verify_rates.theory._notation.result_base import Told
 from verify_rates.theory._notation.units import number_bytes, size_bytes
 from verify_rates.theory._timeline.exchange import too_long
 from verify_rates.theory._timeline.graph import EventGraph, _meanings
-from verify_rates.theory._timeline.question import Question, asked
+from verify_rates.theory._timeline.question import TimeQuestion, asked
 from verify_rates.theory._timeline.stragglers import varies
 from verify_rates.theory._timeline.symbolic_round import BASE, Edge, LetteredRound, lettered_round
 
@@ -58,7 +58,7 @@ class TimeLineInLetters(Told):
     region: tuple[str, ...]
     meanings: dict[str, str]
     notes: tuple[str, ...]
-    question: Question = field(repr=False)
+    question: TimeQuestion = field(repr=False)
 
     @cached_property
     def formula(self) -> sp.Expr:
@@ -129,7 +129,7 @@ def in_letters(method: str | Method, hyper: Mapping[str, Any], given: Mapping[st
     )
 
 
-def _largest_share(question: Question, round: LetteredRound, least_share: Fraction) -> float:
+def _largest_share(question: TimeQuestion, round: LetteredRound, least_share: Fraction) -> float:
     """Above it, a real exchange sends whole vectors."""
     costs = question.costs
     sizes = [
@@ -155,7 +155,7 @@ def _least_message(given: Mapping[str, Any]) -> tuple[dict[str, Any], Fraction |
     return dict(given), None
 
 
-def _ratios(round: LetteredRound, question: Question, least_share: Fraction | None) -> Iterator[sp.Expr]:
+def _ratios(round: LetteredRound, question: TimeQuestion, least_share: Fraction | None) -> Iterator[sp.Expr]:
     """Of every cycle, its seconds over the rounds that it spans."""
     too_many = Unsupported(
         f"a formula for the time of {question.method.name} here: it has too many cycles; give values for all parameters"
@@ -207,7 +207,7 @@ def _largest(ratios: Sequence[sp.Expr], least: Mapping[str, int]) -> list[sp.Exp
     return kept
 
 
-def _notes(question: Question, round: LetteredRound, least_share: Fraction | None) -> Iterator[str]:
+def _notes(question: TimeQuestion, round: LetteredRound, least_share: Fraction | None) -> Iterator[str]:
     loads = [task.load for task in round.tasks if task.load and not task.load.dense]
     if least_share and not loads:
         yield f"{SHARE} has no effect: the method compresses nothing."

@@ -20,7 +20,7 @@ from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers.method import Method, at
 from verify_rates.theory._timeline.coins import MOST_COINS, MOST_STATES, _atoms
-from verify_rates.theory._timeline.question import Question
+from verify_rates.theory._timeline.question import TimeQuestion
 from verify_rates.theory._timeline.tasks.events import EventWorld, Work, Workers, structure
 from verify_rates.theory._timeline.tasks.periods import (
     Unsteady,
@@ -78,7 +78,7 @@ def _scales_all_phases(method: Method, h: Hyper, name: str, late: int) -> bool:
         return False
 
 
-def seconds_by_step(question: Question, h: Hyper, steps: int, cost: CostOf | None = None) -> np.ndarray:
+def seconds_by_step(question: TimeQuestion, h: Hyper, steps: int, cost: CostOf | None = None) -> np.ndarray:
     """(steps + 1,) when all the work of the first 0, 1, 2, ... steps is done.  ``h`` has the warm-up."""
     world = ClockWorld(question.workers, cost=cost or question.costs)
     s = world.start(question.method, h, 0.0)

@@ -27,7 +27,7 @@ from verify_rates.theory._worst_case.instances.factoring import SolvedRun, recor
 from verify_rates.theory._worst_case.instances.instance import Instance
 from verify_rates.theory._worst_case.lower_bounds import has_necessary_class
 from verify_rates.theory._worst_case.program import Program
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.result import WorstCase
 from verify_rates.theory._worst_case.solution import Solution, is_left_to_doubles
 from verify_rates.theory._worst_case.status import INFINITE, Status
@@ -73,7 +73,7 @@ def answer_of(ends: Ends) -> WorstCase:
     )
 
 
-def _statement(question: Question, world: PepWorld) -> PlainData:
+def _statement(question: WorstCaseQuestion, world: PepWorld) -> PlainData:
     """The question, and what the calls of its run have assumed."""
     statement = question.statement | told_of(world.operator_calls.operators, question.setting.d)
     if any(part.asked_again and has_corners(part.functions.name) for part in world.parts.values()):
@@ -101,7 +101,7 @@ def _multipliers(solution: Solution) -> dict[str, float]:
     return dict(zip(map(str, conic.names), in_own_units.tolist(), strict=True))
 
 
-def _instance(question: Question, solution: Solution) -> Instance:
+def _instance(question: WorstCaseQuestion, solution: Solution) -> Instance:
     """The point of a solution, which may be that of a narrower question.  The instance keeps the caller's functions."""
     program = solution.program
     return record(
@@ -201,7 +201,7 @@ def _failure(solution: Solution) -> str:
     return f"the solver failed ({solution.message}); {limit}, so try fewer steps."
 
 
-def _ignored_terms(question: Question) -> list[str]:
+def _ignored_terms(question: WorstCaseQuestion) -> list[str]:
     """Name the terms of the objective that the method ignores.  They often cause an infinite worst case."""
     names = [term.name for term in question.setting.terms]
     hypers = (at_exact(question.hyper, t) for t in range(question.steps))

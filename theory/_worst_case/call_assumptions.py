@@ -13,13 +13,13 @@ from verify_rates.solvers.method import at
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.scripts.classes import has_corners
 from verify_rates.theory._symbolic.vectors.records import Measure, PlainData
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 REQUIRING_WORDS = frozenset({"require", "require_in"})
 MEASURES_WITHOUT_GRADIENTS = ("distance", "function_gap", "residual")
 
 
-def told_of_calls(question: Question, *measures: str | Measure) -> PlainData:
+def told_of_calls(question: WorstCaseQuestion, *measures: str | Measure) -> PlainData:
     """What the statement of a bound for many steps gains from the calls of the step and the measures.
 
     Such a proof sees a few steps at a time, and hands subgradients on in its Lyapunov function.  So, unlike a worst
@@ -42,7 +42,7 @@ def told_of_calls(question: Question, *measures: str | Measure) -> PlainData:
     return entries
 
 
-def told_of_unused(question: Question) -> PlainData:
+def told_of_unused(question: WorstCaseQuestion) -> PlainData:
     """The entry for a compressor, a graph or noise that the question has and the step does not use."""
     setting = question.setting
     compressors = (setting.delta, setting.omega, setting.Delta2, *(group.delta for group in setting.groups))
@@ -55,7 +55,7 @@ def told_of_unused(question: Question) -> PlainData:
     return {Key.UNUSED: unused} if unused else {}
 
 
-def _asked_by_step(question: Question) -> Iterator[str]:
+def _asked_by_step(question: WorstCaseQuestion) -> Iterator[str]:
     """The names of the functions whose gradient some step takes."""
     clock = clock_of(question.method.program, at(question.hyper, 0))
     for graph in clock.graphs.values():

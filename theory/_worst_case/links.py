@@ -30,7 +30,7 @@ from verify_rates.theory._symbolic.reachable.features import Features, Lyapunov,
 from verify_rates.theory._symbolic.reachable.fixed_point import at_rest
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Form
 from verify_rates.theory._symbolic.vectors.records import Measure, State
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 
 @dataclass(frozen=True)
@@ -76,7 +76,7 @@ class Link:
         )
 
 
-def distinct_steps(question: Question) -> tuple[list[int], list[int]]:
+def distinct_steps(question: WorstCaseQuestion) -> tuple[list[int], list[int]]:
     """The steps whose links differ from all earlier ones, and for every step the place of its link among them."""
     places: dict[Hashable, int] = {}
     distinct: list[int] = []
@@ -103,7 +103,7 @@ class Chain:
     unit, start_unit : the sizes of the measure and of the initial condition.
     """
 
-    def __init__(self, question: Question) -> None:
+    def __init__(self, question: WorstCaseQuestion) -> None:
         self.question = question
         self.method = question.method
         self.hyper = question.hyper
@@ -218,7 +218,7 @@ class Chain:
         return Lyapunov(self.features, self.mean_names, self.deviation_names, P_mean, P_dev, gaps)
 
 
-def initial_measure(question: Question) -> Measure:
+def initial_measure(question: WorstCaseQuestion) -> Measure:
     """The one measure that the start of a chain is bounded by."""
     if not (isinstance(question.initial, str) or callable(question.initial)):
         raise UsageError("a chain starts from one initial condition: a measure of the first state, or its name.")

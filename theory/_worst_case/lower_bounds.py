@@ -21,7 +21,7 @@ from verify_rates.theory._symbolic.interpreters.modes import MAX_EIGENVALUES, ei
 from verify_rates.theory._symbolic.interpreters.points import Search
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.vectors.algebra import MEAN, exact
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.solution import Solution
 
 
@@ -30,7 +30,7 @@ def has_necessary_class(world: PepWorld) -> bool:
     return any(part.functions.necessary for part in world.parts.values())
 
 
-def narrower_questions(solution: Solution) -> Iterator[Question]:
+def narrower_questions(solution: Solution) -> Iterator[WorstCaseQuestion]:
     """A smaller class, given moves, few eigenvalues, two workers, or the workers' own infima."""
     question = solution.question
     world = solution.world
@@ -45,7 +45,9 @@ def narrower_questions(solution: Solution) -> Iterator[Question]:
         yield from _of_special_workers(question, world, builder, D)
 
 
-def _of_special_workers(question: Question, world: PepWorld, builder: Assembler, D: np.ndarray) -> Iterator[Question]:
+def _of_special_workers(
+    question: WorstCaseQuestion, world: PepWorld, builder: Assembler, D: np.ndarray
+) -> Iterator[WorstCaseQuestion]:
     shared_points = (point for part in world.parts.values() if not part.each for point in part.points)
     depends_on_n = question.setting.n is None and any(point.x.dev for point in shared_points)
     n = 2 if depends_on_n else question.setting.n  # an instance of two workers is one for every n

@@ -21,7 +21,7 @@ from verify_rates.theory._sdp.verified_bounds import grams
 from verify_rates.theory._symbolic.assembly import Assembler, assemble
 from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION, MEAN
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.symbols import Symbols
 
 with later():
@@ -38,7 +38,7 @@ class Program:
     corners: int | None = None  # of every draw, where the rows make each point a random instance
 
     @property
-    def question(self) -> Question:
+    def question(self) -> WorstCaseQuestion:
         """What it was made for."""
         return self.symbols.question
 

@@ -3,9 +3,9 @@
 A worst case is the largest ``measure`` after ``steps`` steps of a method, over all problems of a ``Setting`` and all
 starts with ``initial <= initial_value``.  ``take`` says which states are measured, such as the last or the best one.
 
-``question_of`` checks a caller's arguments and returns a ``Question``; ``assumed`` builds its setting.
-``Question.statement`` writes the question as plain data, which results and stored instances keep.  Some of its entries
-depend on the *words* of the step, which are the operations that it calls, such as ``grad`` or ``chance``.
+``question_of`` checks a caller's arguments and returns a ``WorstCaseQuestion``; ``assumed`` builds its setting.
+``WorstCaseQuestion.statement`` writes the question as plain data, which results and stored instances keep.  Some of its
+entries depend on the *words* of the step, which are the operations that it calls, such as ``grad`` or ``chance``.
 """
 
 from collections.abc import Collection, Mapping, Sequence
@@ -50,7 +50,7 @@ MAX_STEPS_READ = 2000  # a chain takes so many; a worst case and a round take fe
 
 
 @dataclass(frozen=True)
-class Question:
+class WorstCaseQuestion:
     """The arguments of :func:`worst_case`, checked.
 
     Later stages set the last three fields to ask for a part of the instances.
@@ -78,7 +78,7 @@ class Question:
         """The question in plain data, as an :class:`Instance` has it."""
         return _statement(self)
 
-    def assuming(self, **changes: Any) -> Question:
+    def assuming(self, **changes: Any) -> WorstCaseQuestion:
         """The same question with other fields of the setting."""
         return replace(self, setting=replace(self.setting, **changes))
 
@@ -97,11 +97,11 @@ def question_of(
     low_rank: bool = False,
     accuracy: float | None = None,
     **assumptions: Any,
-) -> Question:
+) -> WorstCaseQuestion:
     """Check the arguments of :func:`worst_case`; UsageError on bad input.  :func:`assumed` takes the assumptions."""
     refuse_others(assumptions, ARGUMENTS)
     method = get_method(method)
-    question = Question(
+    question = WorstCaseQuestion(
         method=method,
         hyper=exact_hypers(method, hyper),
         setting=assumed(method, **assumptions),
@@ -123,7 +123,7 @@ def question_of(
     return _with_sample(question)
 
 
-def _with_sample(question: Question) -> Question:
+def _with_sample(question: WorstCaseQuestion) -> WorstCaseQuestion:
     """The question that says which words see the drawn workers.  Coins of ``each`` may fall among sampled means."""
     method, hyper = question.method, question.hyper
     if not question.setting.sampled or not (keeps_own_fields(method) or "sample" in every_word(method, hyper)):
@@ -139,7 +139,7 @@ def _one_of(choices: type[Take] | type[Start], value: object, name: str) -> str:
     raise nearest(str(value), [choice.value for choice in choices], name)
 
 
-def _check_limits(question: Question) -> None:
+def _check_limits(question: WorstCaseQuestion) -> None:
     accuracy = question.accuracy
     if accuracy is not None and not MIN_ACCURACY <= finite_number("accuracy", accuracy) < 1:
         raise UsageError(f"accuracy must be at least {MIN_ACCURACY:g} and below 1, not {accuracy}.")
@@ -150,7 +150,7 @@ def _check_limits(question: Question) -> None:
         )
 
 
-def _check_step_and_measures(question: Question, hyper: Mapping[str, object]) -> None:
+def _check_step_and_measures(question: WorstCaseQuestion, hyper: Mapping[str, object]) -> None:
     method = question.method
     check_schedules(method, hyper, question.steps)
     get_measure(question.measure)
@@ -211,7 +211,7 @@ def statement_of(method: str | Method, hyper: Mapping[str, object], **problem: A
     return question_of(method, hyper, **problem).statement
 
 
-def _statement(question: Question) -> PlainData:
+def _statement(question: WorstCaseQuestion) -> PlainData:
     method = question.method
     setting = question.setting
 

@@ -30,7 +30,7 @@ from verify_rates.theory._symbolic.interpreters.points import Part
 from verify_rates.theory._symbolic.vectors.algebra import ZERO, apart
 from verify_rates.theory._worst_case.instances.outcomes import FAIR, POSITION, SETTLED, Pairs, has_outcomes, pairs_of
 from verify_rates.theory._worst_case.program import Program, program_of, with_rows
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.solution import ACCURACY, Solution, solution_of
 from verify_rates.theory._worst_case.status import Status
 from verify_rates.theory._worst_case.symbols import symbols_of
@@ -89,7 +89,7 @@ def random_ends(solution: Solution) -> tuple[Solution, tuple[Solution, ...]]:
     return interval.bounding, (interval.reaching,) if interval.reaching else ()
 
 
-def _narrower(program: Program) -> Iterator[Question]:
+def _narrower(program: Program) -> Iterator[WorstCaseQuestion]:
     """Questions whose blocks give instances: one eigenvalue, the workers' own infima, one function under zeta2_sup."""
     question = program.question
     setting = question.setting
@@ -204,7 +204,7 @@ def _as_an_attempt() -> Iterator[None]:
         yield
 
 
-def _instance(question: Question, corners: int, wider: Solution | None = None) -> Solution | None:
+def _instance(question: WorstCaseQuestion, corners: int, wider: Solution | None = None) -> Solution | None:
     """The best instance whose draws have so many corners; None where none was verified.  Often ``wider`` has one."""
     same = wider if wider and wider.question.setting == question.setting else None
     with _as_an_attempt():
@@ -254,7 +254,7 @@ def _of_two_runs(solution: Solution) -> Solution:
     return solution
 
 
-def _of_quadratic(question: Question, position: Fraction) -> Solution | None:
+def _of_quadratic(question: WorstCaseQuestion, position: Fraction) -> Solution | None:
     """The best instance in which every worker's function has one curvature, at this position between mu and L."""
     setting = question.setting
     curvature = setting.mu + position * (setting.L - setting.mu)

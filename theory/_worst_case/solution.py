@@ -43,7 +43,7 @@ from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.reachable.invariants import Start
 from verify_rates.theory._symbolic.vectors.algebra import Form, Vec
 from verify_rates.theory._worst_case.program import Program, in_more_digits, program_of
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.status import Status
 from verify_rates.theory._worst_case.symbols import symbols_of
 
@@ -71,7 +71,7 @@ class Solution:
     lam: np.ndarray  # proves the upper end
 
     @property
-    def question(self) -> Question:
+    def question(self) -> WorstCaseQuestion:
         """What it solves."""
         return self.program.question
 
@@ -81,7 +81,7 @@ class Solution:
         return self.program.world
 
 
-def solved(question: Question) -> Solution:
+def solved(question: WorstCaseQuestion) -> Solution:
     """Stages 2 to 4: run the step on symbols, assemble the program, and solve it."""
     return solution_of(program_of(symbols_of(question)))
 

@@ -35,7 +35,7 @@ from verify_rates.theory._symbolic.normals import drop_unread_normals
 from verify_rates.theory._symbolic.reachable.invariants import Start, first_state
 from verify_rates.theory._symbolic.vectors.algebra import DEVIATION, MEAN, Form, Vec, exact
 from verify_rates.theory._symbolic.vectors.records import State
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 MAX_STEPS = 800
 BYTES_A_CUBED_STEP = 16  # at least: every pair of points has a row, which is made of two dense vectors
@@ -46,14 +46,14 @@ EVERYWHERE = "the bound on heterogeneity enters at some points only"
 class Symbols:
     """A run on symbols."""
 
-    question: Question
+    question: WorstCaseQuestion
     world: PepWorld
     first: State
     aim: Form  # what is maximised
     given: tuple[int, int]  # so many means and deviations were there before the first step
 
 
-def symbols_of(question: Question) -> Symbols:
+def symbols_of(question: WorstCaseQuestion) -> Symbols:
     """Run the step function.  Where one random step is not enough, run it again on vectors in expectation."""
     _require_room(question.steps)
     try:
@@ -71,7 +71,7 @@ def _require_room(steps: int) -> None:
     require_memory(BYTES_A_CUBED_STEP * steps**3, f"a worst case of {steps} steps", instead)
 
 
-def _expectations_may_help(question: Question) -> bool:
+def _expectations_may_help(question: WorstCaseQuestion) -> bool:
     setting = question.setting
     if setting.mean_square or setting.groups or setting.apart:
         return False
@@ -80,7 +80,7 @@ def _expectations_may_help(question: Question) -> bool:
     return setting.random or coins or "operate" in words  # an operator may draw
 
 
-def _symbols_of(question: Question) -> Symbols:
+def _symbols_of(question: WorstCaseQuestion) -> Symbols:
     """A first run shows the units of gradients, the blocks, and whether anything needs the minimiser."""
     setting = question.setting
     symbols = _run(question, setting, setting.minimiser)
@@ -130,7 +130,7 @@ def _in_units(setting: Setting, world: PepWorld) -> Setting:
     return replace(setting.with_terms(*map(with_unit, setting.terms)), unit=unit)
 
 
-def _run(question: Question, setting: Setting, centred: bool) -> Symbols:
+def _run(question: WorstCaseQuestion, setting: Setting, centred: bool) -> Symbols:
     world = world_of(setting, centred=centred, coefficients=question.moves, whole=True)
     first = first_state(question.start, world, question.method, question.hyper, setting, _units(question, setting))
     before_steps = len(world.mean_units), len(world.dev_units)
@@ -151,7 +151,7 @@ def _run(question: Question, setting: Setting, centred: bool) -> Symbols:
     return Symbols(question, world, first, aim, before_steps)
 
 
-def _units(question: Question, setting: Setting) -> dict[str, float]:
+def _units(question: WorstCaseQuestion, setting: Setting) -> dict[str, float]:
     """The sizes of the fields that start arbitrarily."""
     method = question.method
     if question.start == Start.STANDARD or set(method.start) == set(method.kinds):
@@ -164,7 +164,7 @@ def _is_older(x: Vec, counts: tuple[int, int]) -> bool:
     return all(k < counts[side] for side in (MEAN, DEVIATION) for k in x.sides[side])
 
 
-def _objective(question: Question, world: PepWorld, first: State, many: bool) -> tuple[Form, list[State]]:
+def _objective(question: WorstCaseQuestion, world: PepWorld, first: State, many: bool) -> tuple[Form, list[State]]:
     """The measure as a form, weighted over the branches of shared coins, and the states of the last branch."""
 
     def least(values: list[Form]) -> Form:
@@ -186,7 +186,7 @@ def _objective(question: Question, world: PepWorld, first: State, many: bool) ->
     return total, states
 
 
-def _state_initial(question: Question, world: PepWorld, states: list[State]) -> None:
+def _state_initial(question: WorstCaseQuestion, world: PepWorld, states: list[State]) -> None:
     limited = initial_values(question.initial, question.initial_value, states, world, question.hyper)
     for k, (value, limit) in enumerate(limited):
         world.constrain(f"initial {k}", _condition(world, value) - limit, RowKind.INITIAL)

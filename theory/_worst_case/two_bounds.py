@@ -18,7 +18,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.theory._sdp.strategy import DEFAULT_WIDTH, MEETING_WIDTH
 from verify_rates.theory._symbolic.vectors.algebra import ZERO
 from verify_rates.theory._worst_case.lower_bounds import has_necessary_class, narrower_questions
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.random_bounds import random_ends
 from verify_rates.theory._worst_case.solution import Solution, solved
 from verify_rates.theory._worst_case.status import INFINITE, Status
@@ -99,7 +99,7 @@ def _has_no_instance(solution: Solution) -> bool:
     return solution.status is Status.INFEASIBLE and any(form.const > 0 for _, form in solution.world.constraints)
 
 
-def _without_noise(question: Question) -> Ends | None:
+def _without_noise(question: WorstCaseQuestion) -> Ends | None:
     """The ends where every draw is 0.  That is one of the allowed laws, and its program is much smaller."""
     setting = question.setting
     has_noise = setting.mean_square and (setting.sigma2 or setting.omega)
@@ -125,7 +125,7 @@ def _by_growth(solution: Solution) -> Ends:
     return Ends(Status.FAILED, solution)
 
 
-def _by_size(question: Question, magnification: float) -> list[Solution] | None:
+def _by_size(question: WorstCaseQuestion, magnification: float) -> list[Solution] | None:
     """The solutions for all sizes; None as soon as one lacks an end."""
     solutions = []
     for size in SIZES:

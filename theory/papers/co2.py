@@ -31,7 +31,7 @@ from verify_rates.theory.sources import Reading, Source
 
 with later():
     from verify_rates.theory.protocols._lines import function, pace_function, pace_of, printed
-    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
+    from verify_rates.theory.protocols._messages import RankClocks, ring_all_reduce
     from verify_rates.theory.protocols._rates import rate_within
     from verify_rates.theory.protocols._streams import same_maximum
     from verify_rates.theory.protocols.evidence import Found, each_case
@@ -169,7 +169,7 @@ def penalty(alpha: float = 1.0, **letters: float) -> Found:
 def ring(n: int, d: int, lat: float | Fraction = 1.5, per_word: float | Fraction = 0.125) -> Found:
     """The ring all-reduce played message by message, in fractions (d is a multiple of n)."""
     lat, per_word = Fraction(lat), Fraction(per_word)
-    net = Network(n, lat, per_word)
+    net = RankClocks(n, lat, per_word)
     sums = ring_all_reduce(net, [[i * d + j for j in range(d)] for i in range(n)])
     said = function(RING, "n lat size bw")(n, lat, 4 * d, 4 / per_word)
     return Found.count(

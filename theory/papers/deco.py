@@ -21,7 +21,7 @@ with later():
     from verify_rates.theory._notation.symbols import parse, parse_condition
     from verify_rates.theory._quadratic.transfer import quadratic
     from verify_rates.theory._time_complexity.answer import InSeconds
-    from verify_rates.theory._time_complexity.step_price import Network
+    from verify_rates.theory._time_complexity.step_price import StepPricer
     from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
     from verify_rates.theory._timeline.line import timeline
     from verify_rates.theory.protocols._lines import function, pace_of, printed
@@ -494,7 +494,7 @@ def time_to_accuracy_repaired(tau: int, steps: int = 20, **letters: int) -> Foun
 def best_order(theorem: str) -> Found:
     """Check the stored theorem, eliminate the step size, tau and delta, and compare the rule with what is left."""
     law = law_of_theorem(stored_theorem(theorem))
-    order = InSeconds(law, Network(compute=1, latency=1, bandwidth=1, size=4096)).order
+    order = InSeconds(law, StepPricer(compute=1, latency=1, bandwidth=1, size=4096)).order
     one = Monomial()
     T_comp, T_bw, T_lat = (Monomial({name: 1}) for name in ("T_comp", "T_bw", "T_lat"))
     rule = {"delta": [one, T_comp / T_bw], "tau": [one, T_lat / T_comp]}

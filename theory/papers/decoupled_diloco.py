@@ -27,7 +27,7 @@ with later():
 
     from verify_rates.theory.protocols import _fragments
     from verify_rates.theory.protocols._lines import function
-    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
+    from verify_rates.theory.protocols._messages import RankClocks, ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found, each_case
 
 
@@ -509,7 +509,7 @@ def isolation_in_the_table() -> Found:
 
 def _upload_seconds(fragment: Sequence[int], bits_per_second: Fraction) -> Fraction:
     """Send the tensors of a fragment over one link, and return when the last one arrives.  Sizes are in bytes."""
-    link = Network(2, 0, 8 / bits_per_second)
+    link = RankClocks(2, 0, 8 / bits_per_second)
     for tensor in fragment:
         link.together([(0, 1, tensor)])
     return link.seconds
@@ -532,10 +532,10 @@ def bandwidth(learners: int, k: int, tau: int, between: int = 2, T_comp: float |
     """
     size, T_comp, H = 8 * k * learners, Fraction(T_comp), between * k
     parts = fragments([5, 2, 1] * (size // 8), k)  # unequal tensors that fill k equal fragments
-    link = Network(2, 0, 0)
+    link = RankClocks(2, 0, 0)
     for tensor in itertools.chain(*parts):
         link.together([(0, 1, tensor), (1, 0, tensor)])
-    net = Network(learners, 0, 0)
+    net = RankClocks(learners, 0, 0)
     ring_all_reduce(net, [[1] * size] * learners)
     largest = max(parts, key=sum)
     peak = function(PEAK, "size k tau T_comp")(Fraction(size), k, tau, T_comp)

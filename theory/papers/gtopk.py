@@ -21,7 +21,7 @@ with later():
     import numpy as np
 
     from verify_rates.theory.protocols._lines import function
-    from verify_rates.theory.protocols._messages import Network, all_gather, broadcast, ring_all_reduce, tree_reduce
+    from verify_rates.theory.protocols._messages import RankClocks, all_gather, broadcast, ring_all_reduce, tree_reduce
     from verify_rates.theory.protocols.evidence import Found, each_case
 
 
@@ -133,7 +133,7 @@ def merge(one: Pairs, other: Pairs, k: int) -> Pairs:
 
 
 def step(
-    residuals: Sequence[Sequence[Any]], gradients: Sequence[Sequence[Any]], k: int, net: Network
+    residuals: Sequence[Sequence[Any]], gradients: Sequence[Sequence[Any]], k: int, net: RankClocks
 ) -> tuple[Pairs, list[list[Any]]]:
     """One step of every worker: select, reduce over the tree, broadcast, put back.
 
@@ -147,7 +147,7 @@ def step(
     -------
     The k pairs that every rank applies (a sum over the ranks), and the new residuals.
 
-    >>> step([[0, 0], [0, 0]], [[3, 1], [1, 2]], 1, Network(2, 1, 1))
+    >>> step([[0, 0], [0, 0]], [[3, 1], [1, 2]], 1, RankClocks(2, 1, 1))
     ({0: 3}, [[0, 1], [1, 2]])
     """
     d = len(gradients[0])
@@ -205,7 +205,7 @@ def cost(
     """
     n, d = 2**rounds, 2**rounds * k
     alpha, beta = Fraction(alpha), Fraction(beta)
-    net = Network(n, alpha, beta)
+    net = RankClocks(n, alpha, beta)
     data = np.random.default_rng([rounds, 4]).integers(-50, 50, (n, d)).tolist()
     total = [sum(column) for column in zip(*data, strict=True)]
     wrong = False
@@ -237,7 +237,7 @@ def break_even(rounds: int, **letters: float) -> Found:
     """Play both collectives message by message, and compare the cheaper one with the printed inequality."""
     n, wrong = 2**rounds, []
     for a, b, k in each_case(letters, alpha=(0, ALPHA, 7), beta=(BETA, 2), k=(1, 10, 10**6)):
-        tree, gather = Network(n, a, b * k), Network(n, a, b * k)  # one pair stands for k pairs
+        tree, gather = RankClocks(n, a, b * k), RankClocks(n, a, b * k)  # one pair stands for k pairs
         step([[0]] * n, [[1]] * n, 1, tree)
         all_gather(gather, [[1]] * n, 2)
         cheaper = tree.seconds < gather.seconds
@@ -269,7 +269,7 @@ def selection_error(values: int) -> Found:
     numbers = sorted(range(-values, values + 1), key=abs)
     for flat in itertools.product(numbers, repeat=4):
         data = [list(flat[:2]), list(flat[2:])]
-        found, _ = step([[0, 0]] * 2, data, 1, Network(2, 0, 0))
+        found, _ = step([[0, 0]] * 2, data, 1, RankClocks(2, 0, 0))
         total = [data[0][i] + data[1][i] for i in range(2)]
         error = sum((total[i] - found.get(i, 0)) ** 2 for i in range(2))
         excess = error - Fraction(1, 2) * sum(v**2 for v in total)
@@ -305,7 +305,7 @@ def lost(n: int, values: int, least: int = 0) -> Found:
     worst, where = 0, ""
     vectors = list(itertools.product(range(least, values + 1), repeat=2))
     for data in itertools.product(vectors, repeat=n):
-        found, residuals = step([[0, 0]] * n, data, 1, Network(n, 0, 0))
+        found, residuals = step([[0, 0]] * n, data, 1, RankClocks(n, 0, 0))
         gone = max(abs(sum(v[i] for v in data) - found.get(i, 0) - sum(r[i] for r in residuals)) for i in range(2))
         if gone > worst:
             worst, where = gone, where or f"gradients {[list(v) for v in data]}: {gone} of coordinate mass is lost"

@@ -33,7 +33,7 @@ with later():
     from verify_rates.theory._notation.numbers import number
     from verify_rates.theory._notation.symbols import parse
     from verify_rates.theory.protocols._lines import function
-    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
+    from verify_rates.theory.protocols._messages import RankClocks, ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found
 
 
@@ -420,7 +420,7 @@ def _pushed(state: tuple[Any, ...], i: int, behind: int | None, count: int, pull
 def dense_bytes(n: int, d: int = 0) -> Found:
     """Bytes that a rank sends in a ring all-reduce of the dense block.  By default it has 6*n entries."""
     d = d or 6 * n
-    net = Network(n, 0, 0)
+    net = RankClocks(n, 0, 0)
     ring_all_reduce(net, [[1] * d] * n)
     return Found.exact(4 * net.words[0], function(DENSE, "n d")(n, d), "==", proves=True)
 

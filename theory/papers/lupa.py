@@ -25,7 +25,7 @@ with later():
     from verify_rates.theory._lyapunov.rate import rate
     from verify_rates.theory._timeline.line import timeline
     from verify_rates.theory.protocols._lines import function, pace_of, printed
-    from verify_rates.theory.protocols._messages import Network, ring_all_reduce
+    from verify_rates.theory.protocols._messages import RankClocks, ring_all_reduce
     from verify_rates.theory.protocols._streams import same_maximum
     from verify_rates.theory.protocols.evidence import Found, each_case
 
@@ -139,7 +139,7 @@ def seconds(
 ) -> Found:
     """Time T local steps by the events of the step function.  Each average is a ring, simulated message by message."""
     a, b, T_comp = Fraction(a), Fraction(b), Fraction(T_comp)
-    net = Network(n, a, b)
+    net = RankClocks(n, a, b)
     vectors = [[i * d + j for j in range(d)] for i in range(n)]
     if ring_all_reduce(net, vectors) != [[sum(column) for column in zip(*vectors, strict=True)]] * n:
         return Found.count(1, 1)

@@ -103,7 +103,7 @@ TWO_GROUPS = "Max(A + 2*Bh + gh*X + Bg + gg*(X - S), T + Bh + gh*S + 2*Bg + gg*X
 ONE_GROUP = "A + Bh + gh*X + Bg + gg*X"
 
 
-class Plan(NamedTuple):
+class Grouping(NamedTuple):
     """Groups end after the tensors ``cuts``.  A step takes ``seconds``.  The search timed ``evaluated`` cuts."""
 
     seconds: Any
@@ -154,7 +154,7 @@ def _streams(
     return fifo(jobs, join)[-1], jobs
 
 
-def best_groups(times: Sequence[Any], sizes: Sequence[Any], groups: int, encode: Cost, transfer: Cost) -> Plan:
+def best_groups(times: Sequence[Any], sizes: Sequence[Any], groups: int, encode: Cost, transfer: Cost) -> Grouping:
     """Try all cuts into this number of groups, and return the best.  In a tie the first wins.
 
     >>> best_groups([1, 1, 1], [1, 1, 1], 2, affine(0, 0), affine(0, 1))
@@ -165,12 +165,12 @@ def best_groups(times: Sequence[Any], sizes: Sequence[Any], groups: int, encode:
         raise UsageError(f"groups must be in 1..{len(times)}, not {groups!r}.")
     tried = [(_streams(times, sizes, c, encode, transfer)[0], c) for c in all_cuts(len(times), groups)]
     seconds, chosen = min(tried, key=lambda p: p[0])
-    return Plan(seconds, chosen, len(tried))
+    return Grouping(seconds, chosen, len(tried))
 
 
 def binary_search(
     times: Sequence[Any], sizes: Sequence[Any], encode: Cost, transfer: Cost, before: tuple[int, ...] = ()
-) -> Plan:
+) -> Grouping:
     """Search the last cut as the released code does.
 
     Each comparison of a cut with the next one halves the range.  The result is the best cut that was timed.
@@ -194,10 +194,10 @@ def binary_search(
         low, high = (middle + 1, high) if at(middle) > at(middle + 1) else (low, middle)
     at(low)
     chosen = min(sorted(timed), key=timed.__getitem__)
-    return Plan(timed[chosen], (*before, chosen), len(timed))
+    return Grouping(timed[chosen], (*before, chosen), len(timed))
 
 
-def y_search(times: Sequence[Any], sizes: Sequence[Any], encode: Cost, transfer: Cost) -> Plan:
+def y_search(times: Sequence[Any], sizes: Sequence[Any], encode: Cost, transfer: Cost) -> Grouping:
     """Run Algorithm 2.  It adds groups while each new group saves time.
 
     All cuts but the last are tried, the last is found by :func:`binary_search`: ``O(N**(y-2)*log N)`` timings.
@@ -207,7 +207,7 @@ def y_search(times: Sequence[Any], sizes: Sequence[Any], encode: Cost, transfer:
     (2,)
     """
     _check(times, sizes)
-    best = Plan(_streams(times, sizes, (), encode, transfer)[0], (), 1)
+    best = Grouping(_streams(times, sizes, (), encode, transfer)[0], (), 1)
     timed = 1
     for y in range(2, len(times) + 1):
         found = [

@@ -21,7 +21,7 @@ with later():
     import numpy as np
 
     from verify_rates.theory._notation.numbers import exact
-    from verify_rates.theory.protocols._messages import Network, carry
+    from verify_rates.theory.protocols._messages import RankClocks, carry
     from verify_rates.theory.protocols._streams import positive
     from verify_rates.theory.protocols.evidence import Found, each_case
 
@@ -39,7 +39,7 @@ IDLE: dict[str, Any] = {"speeds": (1, 1), "starts": (0, 3), "gbs": 1}
 Curve = Sequence[Any]
 
 
-class Plan(NamedTuple):
+class MicroBatches(NamedTuple):
     """An iteration has ``steps`` micro-steps and takes ``seconds``.  ``batches`` holds the micro-batch of each GPU."""
 
     seconds: Any
@@ -47,7 +47,7 @@ class Plan(NamedTuple):
     batches: tuple[Any, ...]
 
 
-def sweep(curves: Sequence[Curve], gbs: int, per_step: Any = 0) -> Plan:
+def sweep(curves: Sequence[Curve], gbs: int, per_step: Any = 0) -> MicroBatches:
     """The best uniform plan of ZeRO-2/3, where all GPUs synchronise after every micro-step (poplar.1).
 
     The sweep tries every value of the curves as a budget.  Each GPU takes the largest batch within the budget.
@@ -66,7 +66,7 @@ def sweep(curves: Sequence[Curve], gbs: int, per_step: Any = 0) -> Plan:
     Plan(seconds=3, steps=1, batches=(3, 1))
     """
     require_batches(curves, gbs, per_step)
-    best: Plan | None = None
+    best: MicroBatches | None = None
     for budget in sorted({t for curve in curves for t in curve}):
         batches = tuple(max((b for b, t in enumerate(curve, 1) if t <= budget), default=0) for curve in curves)
         plan = _plan(curves, gbs, per_step, batches)
@@ -76,9 +76,11 @@ def sweep(curves: Sequence[Curve], gbs: int, per_step: Any = 0) -> Plan:
     return best
 
 
-def _plan(curves: Sequence[Curve], gbs: int, per_step: Any, batches: tuple[int, ...]) -> Plan:
+def _plan(curves: Sequence[Curve], gbs: int, per_step: Any, batches: tuple[int, ...]) -> MicroBatches:
     steps = -(-gbs // sum(batches))
-    return Plan(steps * (max(c[b - 1] for c, b in zip(curves, batches, strict=True) if b) + per_step), steps, batches)
+    return MicroBatches(
+        steps * (max(c[b - 1] for c, b in zip(curves, batches, strict=True) if b) + per_step), steps, batches
+    )
 
 
 def require_batches(curves: Sequence[Curve], gbs: Any, per_step: Any) -> None:
@@ -90,7 +92,7 @@ def require_batches(curves: Sequence[Curve], gbs: Any, per_step: Any) -> None:
         positive(t, "a time")
 
 
-def proportional(speeds: Sequence[Any], gbs: Any) -> Plan:
+def proportional(speeds: Sequence[Any], gbs: Any) -> MicroBatches:
     """Split the samples in proportion to speed, as real numbers (poplar.2).
     This is optimal for linear times and enough memory.
 
@@ -100,7 +102,7 @@ def proportional(speeds: Sequence[Any], gbs: Any) -> Plan:
     for v in speeds:
         positive(v, "a speed")
     total = sum(speeds)
-    return Plan(gbs / total, 1, tuple(gbs * v / total for v in speeds))
+    return MicroBatches(gbs / total, 1, tuple(gbs * v / total for v in speeds))
 
 
 def gain(speeds: Sequence[Any]) -> Any:
@@ -112,7 +114,7 @@ def gain(speeds: Sequence[Any]) -> Any:
     return sum(speeds) / (len(speeds) * min(speeds))
 
 
-def equal_finish(speeds: Sequence[Any], starts: Sequence[Any], gbs: Any) -> Plan:
+def equal_finish(speeds: Sequence[Any], starts: Sequence[Any], gbs: Any) -> MicroBatches:
     """Real shares where GPU i takes ``a_i + b/v_i`` seconds if it takes part at all (poplar.3.repaired).
 
     All GPUs that take part finish at the time lam, where ``sum v_i*max(0, lam - a_i) = gbs``.
@@ -132,7 +134,9 @@ def equal_finish(speeds: Sequence[Any], starts: Sequence[Any], gbs: Any) -> Plan
         level = printed_level([speeds[i] for i in chosen], [starts[i] for i in chosen], positive(gbs, "gbs"))
         if level > starts[chosen[-1]] or count == 1:
             break
-    return Plan(level, 1, tuple(speeds[i] * (level - starts[i]) if i in chosen else 0 for i in range(len(speeds))))
+    return MicroBatches(
+        level, 1, tuple(speeds[i] * (level - starts[i]) if i in chosen else 0 for i in range(len(speeds)))
+    )
 
 
 def printed_level(speeds: Sequence[Any], starts: Sequence[Any], gbs: Any) -> Any:
@@ -326,7 +330,7 @@ def proportional_is_not(speeds: Sequence[int], starts: Sequence[int], gbs: int) 
 def volumes(stage: int, n: int, parameters: int = 12) -> Found:
     """Count the numbers that a GPU sends over rings in a step of one micro-batch."""
     psi = Fraction(parameters)
-    net, gather, scatter = Network(n, 0, 0), "ring_all_gather", "ring_reduce_scatter"
+    net, gather, scatter = RankClocks(n, 0, 0), "ring_all_gather", "ring_reduce_scatter"
     for collective in (["ring"], [scatter, gather], [scatter, gather], [gather, gather, scatter])[stage]:
         carry(net, collective, [[0] * n] * n, lambda values: psi / n)
     moved, said = net.words[0], (3 if stage == 3 else 2) * psi * (n - 1) / n

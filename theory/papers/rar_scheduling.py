@@ -29,7 +29,7 @@ from verify_rates.theory.protocols._cluster import (
 from verify_rates.theory.sources import Erratum, Flaw, Reading, Source
 
 with later():
-    from verify_rates.theory.protocols._messages import Network
+    from verify_rates.theory.protocols._messages import RankClocks
     from verify_rates.theory.protocols._streams import ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found, each_case
 
@@ -541,7 +541,7 @@ def volumes(w: int, per_worker: bool, m: int = 12) -> Found:
     """Play a ring and a parameter server.  Count the words of the whole server system,
     or those of one of its workers.
     """
-    net, server = Network(w + 1, 0, 1), w
+    net, server = RankClocks(w + 1, 0, 1), w
     for worker in range(w):
         net.together([(worker, server, m)])
         net.together([(server, worker, m)])

@@ -21,7 +21,7 @@ with later():
     from verify_rates.problems import get_problem
     from verify_rates.solvers._engine.run import simulate
     from verify_rates.solvers.compressors import get_compressor
-    from verify_rates.theory.protocols._messages import Network
+    from verify_rates.theory.protocols._messages import RankClocks
     from verify_rates.theory.protocols.evidence import Found, each_case, relative
 
 
@@ -217,7 +217,7 @@ def break_even(most: int, repaired: bool = False, **letters: float) -> Found:
     """
     wrong, first = [], ""
     for (s,) in each_case(letters, s=[Fraction(j, 20) for j in range(1, 21)]):
-        masked, dense = Network(2, 0, 0), Network(2, 0, 0)
+        masked, dense = RankClocks(2, 0, 0), RankClocks(2, 0, 0)
         for message in (
             (SERVER, CLIENT, NUMBER_BITS),
             (CLIENT, SERVER, NUMBER_BITS),

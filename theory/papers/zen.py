@@ -35,7 +35,7 @@ with later():
     import sympy as sp
     from scipy.optimize import brentq
 
-    from verify_rates.theory.protocols._messages import Network, all_gather, carry
+    from verify_rates.theory.protocols._messages import RankClocks, all_gather, carry
     from verify_rates.theory.protocols._streams import positive, ring_all_reduce
     from verify_rates.theory.protocols.evidence import Found
 
@@ -296,7 +296,7 @@ def broadcast(n: int, words: int = 8, tree: bool = True, seed: int = 0) -> Found
         frozenset(words * i + int(x) for i in range(n) for x in rng.choice(words, profile[i], replace=False))
         for _ in range(n)
     ]
-    net, total = Network(n, 0, 1), Fraction(COO * len(union(sets)))
+    net, total = RankClocks(n, 0, 1), Fraction(COO * len(union(sets)))
     for target in () if tree else range(1, n):
         net.together([(0, target, total / n)])
     carry(net, "broadcast" if tree else "ring_all_gather", [[0] * n] * n, lambda values: total * len(values) / n)
@@ -342,7 +342,7 @@ def agsparse_words(n: int, width: int = 8, filled: float = 0.25) -> Found:
     """An all-gather of supports of one density, played message by message."""
     M, count = _sizes(n, width, filled)
     sets = supports("random", n, M, count)
-    held = all_gather(Network(n, 0, 1), [sorted(s) for s in sets], COO)
+    held = all_gather(RankClocks(n, 0, 1), [sorted(s) for s in sets], COO)
     received = [COO * (len(now) - len(own)) for now, own in zip(held, sets, strict=True)]
     return _equal(max(received), sync_seconds(Fraction(M), n, Fraction(count, M), Fraction(1)).agsparse)
 
@@ -541,7 +541,7 @@ def messages(n: int, lat: float = 0.25, density: float = 0.125) -> Found:
     alpha = Fraction(lat)
     with_lat = sync_seconds(Fraction(64), n, Fraction(density), Fraction(1), lat=alpha)
     without = sync_seconds(Fraction(64), n, Fraction(density), Fraction(1))
-    net = Network(n, 1, 0)
+    net = RankClocks(n, 1, 0)
     for shift in 2 * list(range(1, n)):  # the push, then the pull: everyone sends to everyone, one message at a time
         net.together([(i, (i + shift) % n, 0) for i in range(n)])
     push_and_pull = net.seconds

@@ -18,7 +18,7 @@ from verify_rates.theory._timeline.collectives.algorithms import binomial, get_a
 
 
 @dataclass
-class Network:
+class RankClocks:
     """The clocks of ``n`` ranks.
 
     Attributes
@@ -84,7 +84,7 @@ def pieces(d: int, n: int) -> list[range]:
 
 
 def carry(
-    net: Network, name: str, held: Sequence[Sequence[Any]], words: Callable[[Sequence[Any]], Any] = len
+    net: RankClocks, name: str, held: Sequence[Sequence[Any]], words: Callable[[Sequence[Any]], Any] = len
 ) -> list[list[Any]]:
     """Run the named collective, and return what every rank holds at the end.
 
@@ -93,7 +93,7 @@ def carry(
     held : the entries of each rank, in as many pieces as the collective has.
     words : the size of a message, as a function of its entries.
 
-    >>> net = Network(4, alpha=1, beta=1)
+    >>> net = RankClocks(4, alpha=1, beta=1)
     >>> carry(net, "recursive_doubling", [[1], [2], [3], [4]]), net.seconds
     ([[10], [10], [10], [10]], 4)
     """
@@ -108,10 +108,10 @@ def carry(
     return own
 
 
-def ring_all_reduce(net: Network, vectors: Sequence[Sequence[Any]]) -> list[list[Any]]:
+def ring_all_reduce(net: RankClocks, vectors: Sequence[Sequence[Any]]) -> list[list[Any]]:
     """Sum over the ranks by reduce-scatter and all-gather on a ring; chunks differ by at most one word.
 
-    >>> net = Network(2, alpha=1, beta=1)
+    >>> net = RankClocks(2, alpha=1, beta=1)
     >>> ring_all_reduce(net, [[1, 2], [3, 4]]), net.seconds
     ([[4, 6], [4, 6]], 4)
     """
@@ -124,7 +124,7 @@ def ring_numbers(n: int, d: int) -> Fraction:
     >>> ring_numbers(4, 10)
     Fraction(15, 1)
     """
-    net, vectors = Network(n, 0, 0), [[n**i * (j + 1) for j in range(d)] for i in range(n)]
+    net, vectors = RankClocks(n, 0, 0), [[n**i * (j + 1) for j in range(d)] for i in range(n)]
     assert all(row == [sum(column) for column in zip(*vectors, strict=True)] for row in ring_all_reduce(net, vectors))
     return Fraction(sum(net.words), n)
 
@@ -134,10 +134,10 @@ def ring_share(name: str, n: int) -> Fraction:
     return Fraction(sum(m.last - m.first for moves in get_algorithm(name).rounds(n) for m in moves if m.target == 0), n)
 
 
-def all_gather(net: Network, items: Sequence[list[Any]], width: int) -> list[list[Any]]:
+def all_gather(net: RankClocks, items: Sequence[list[Any]], width: int) -> list[list[Any]]:
     """Give every rank all items by recursive doubling.  An item has ``width`` words.
 
-    >>> net = Network(4, alpha=1, beta=1)
+    >>> net = RankClocks(4, alpha=1, beta=1)
     >>> all_gather(net, [["a"], ["b"], ["c"], ["d"]], 1)[2], net.seconds
     (['a', 'b', 'c', 'd'], 5)
     """
@@ -147,11 +147,11 @@ def all_gather(net: Network, items: Sequence[list[Any]], width: int) -> list[lis
 
 
 def tree_reduce(
-    net: Network, items: Sequence[Any], merge: Callable[[Any, Any], Any], words: Callable[[Any], int]
+    net: RankClocks, items: Sequence[Any], merge: Callable[[Any, Any], Any], words: Callable[[Any], int]
 ) -> Any:
     """Binomial tree to rank 0: in round r a rank whose number is a multiple of 2**(r+1) merges what its partner sends.
 
-    >>> net = Network(4, alpha=1, beta=0)
+    >>> net = RankClocks(4, alpha=1, beta=0)
     >>> tree_reduce(net, [1, 2, 3, 4], lambda a, b: a + b, lambda v: 1), net.seconds
     (10, 2)
     """
@@ -164,10 +164,10 @@ def tree_reduce(
     return held[0]
 
 
-def broadcast(net: Network, words: int) -> None:
+def broadcast(net: RankClocks, words: int) -> None:
     """Binomial tree from rank 0.
 
-    >>> net = Network(8, alpha=1, beta=1)
+    >>> net = RankClocks(8, alpha=1, beta=1)
     >>> broadcast(net, 4), net.seconds
     (None, 15)
     """

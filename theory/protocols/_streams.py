@@ -12,7 +12,7 @@ import sympy as sp
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, nearest
-from verify_rates.theory.protocols._messages import Network, carry
+from verify_rates.theory.protocols._messages import RankClocks, carry
 
 with later():
     from verify_rates.theory._timeline.formulas import undominated
@@ -47,7 +47,7 @@ def affine(base: Any, slope: Any) -> Callable[[Any], Any]:
 
 def ring_all_reduce(
     n: int, size: Any, seconds_per_byte: Any, lat: Any = 0, add: Callable[[Any], Any] | None = None
-) -> Network:
+) -> RankClocks:
     """Simulate a ring all-reduce of ``size`` bytes.  The first n-1 steps add, and the next n-1 steps only copy.
 
     Parameters
@@ -61,18 +61,18 @@ def ring_all_reduce(
     >>> ring_all_reduce(4, 8, 1).seconds
     12
     """
-    net = Network(n, lat, seconds_per_byte, add or (lambda words: 0))
+    net = RankClocks(n, lat, seconds_per_byte, add or (lambda words: 0))
     carry(net, "ring", [[0] * n] * n, lambda values: size // n if isinstance(size, int) and size % n == 0 else size / n)
     return net
 
 
-def ring_all_gather(n: int, size: Any, seconds_per_byte: Any, lat: Any = 0) -> Network:
+def ring_all_gather(n: int, size: Any, seconds_per_byte: Any, lat: Any = 0) -> RankClocks:
     """Simulate a ring all-gather.  Each worker contributes one message of ``size`` bytes.
 
     >>> ring_all_gather(4, 2, 1).seconds
     6
     """
-    net = Network(n, lat, seconds_per_byte)
+    net = RankClocks(n, lat, seconds_per_byte)
     carry(net, "ring_all_gather", [[0] * n] * n, lambda values: size)
     return net
 

@@ -114,7 +114,7 @@ def summarise(
         raise UsageError("one worker uses no network; leave out the latency and the bandwidth.")
     one_way = float(units.seconds(_measured(latency, "latency"), "latency"))
     rate = float(units.bits_per_second(_measured(bandwidth, "bandwidth"), "bandwidth"))
-    network = step_price.Network(
+    network = step_price.StepPricer(
         compute=(totals.seconds - totals.waiting) / totals.gradients,
         latency=one_way,
         bandwidth=rate,

@@ -15,7 +15,7 @@ from verify_rates._job.guarantees import run_rate
 from verify_rates._job.tuning.question.entries import read_entries
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory.claims import papers
 
 pytestmark = pytest.mark.slow
@@ -80,13 +80,13 @@ def test_compare_accepts_the_optimiser(slug, monkeypatch):
 
 def test_a_step_on_a_random_graph_takes_the_mean_time_of_the_graphs():
     always, half = (
-        Network(**LINK, n=4, topology=f"intermittent(graph=ring, p={p})").seconds_per_step("gossip_sgd", {})
+        StepPricer(**LINK, n=4, topology=f"intermittent(graph=ring, p={p})").seconds_per_step("gossip_sgd", {})
         for p in (1.0, 0.5)
     )
     assert half == pytest.approx((always + LINK["compute"]) / 2)
     drawn = {"n": 4, "topology": get_topology("random_matchings(graph=ring, p=0.5)", 4)}
     exact = vr.expected_time("gossip_sgd", **LINK, **drawn).seconds_per_step
-    assert Network(**LINK, **drawn).seconds_per_step("gossip_sgd", {}) == pytest.approx(exact)
+    assert StepPricer(**LINK, **drawn).seconds_per_step("gossip_sgd", {}) == pytest.approx(exact)
 
 
 def test_a_hard_threshold_is_timed_by_the_entries_that_the_runs_send():

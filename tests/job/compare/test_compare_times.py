@@ -9,7 +9,7 @@ import verify_rates as vr
 from verify_rates._pages.experiment.calls import at_given_batch
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory.papers.mergecomp import EXPERIMENT, step_seconds
 
 SIMULATED = 0.01  # relative; about three standard errors of a simulated pace
@@ -19,7 +19,7 @@ SMALL = {"problem": "quadratic(d=4, mu=0.5, sigma2=0.01)", "seeds": 3, "jobs": 1
 
 
 def straggling(**more):
-    return Network(compute=1, n=4, **LINK, **more).with_random_times(RANDOM)
+    return StepPricer(compute=1, n=4, **LINK, **more).with_random_times(RANDOM)
 
 
 def slowest(workers, batches):
@@ -95,11 +95,11 @@ def test_buckets_are_encoded_as_in_mergecomp(buckets, cuts, bandwidth):
     expected = pytest.approx(4 + backward + 1)
     assert vr.timeline("ef_sgd", **given).seconds_per_step == expected
     assert round_seconds_by_simulation("ef_sgd", **given) == expected
-    assert Network(**given).seconds_per_step("ef_sgd", {}) == expected
+    assert StepPricer(**given).seconds_per_step("ef_sgd", {}) == expected
 
 
 def test_only_the_last_batch_hides_a_bucket():
-    network = Network(compute=3, latency=0, bandwidth=8, size=40, encode="buckets(2, each=1s)").with_batches(5)
+    network = StepPricer(compute=3, latency=0, bandwidth=8, size=40, encode="buckets(2, each=1s)").with_batches(5)
     assert network.seconds_per_step("ef_sgd", {}) == pytest.approx(4 * 3 + 2 + 1 + 40)
     assert network.seconds_per_step("gd", {}) == pytest.approx(4 * 3 + 2 + 40)
 
@@ -120,7 +120,7 @@ def test_local_steps_are_not_encoded_in_buckets():
     [("gtopk", "binomial_tree", 8, 8), ("ef_sgd", "doubling_all_gather", 4, 15)],
 )
 def test_sparse_collectives_cost_what_gtopk_says(name, collective, latencies, messages):
-    network = Network(compute=1, latency=3, bandwidth=42, size=4096, n=16, collective=collective)
+    network = StepPricer(compute=1, latency=3, bandwidth=42, size=4096, n=16, collective=collective)
     message = 8  # seconds for 8 entries, each with 32 bits and an index of 10
     assert network.seconds_per_step(name, {"delta": 8 / 1024}) == pytest.approx(1 + 3 * latencies + message * messages)
 
@@ -131,7 +131,7 @@ def test_the_page_of_mergecomp_has_the_best_cut():
     link = {name: call[name] for name in ("compute", "size", "latency", "bandwidth", "collective", "workers")}
 
     def pace(cut):
-        network = Network(**link, compressor="scaled_sign", encode=call["encode"].replace("72MB", cut))
+        network = StepPricer(**link, compressor="scaled_sign", encode=call["encode"].replace("72MB", cut))
         return network.seconds_per_step("ef_sgd", {})
 
     assert pace("71MB") > pace("72MB") < pace("73MB")

@@ -12,7 +12,7 @@ from screen import assert_fits_a_screen
 import verify_rates as vr
 from verify_rates._job.plan import race
 from verify_rates.cli import main
-from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.step_times import Hardware
 from verify_rates.theory._planning.utilisation import utilisation
 
 REGIONS = Path(__file__).parents[2] / "data" / "networks" / "cloud_regions.csv"
@@ -25,7 +25,7 @@ def among_four(*thin, order=(0, 1, 2, 3), usual=8e9, **more):
     bandwidth = np.full((4, 4), usual)
     for start, end, value in thin:
         bandwidth[start, end] = bandwidth[end, start] = value
-    network = Network(2.5, np.full((4, 4), 0.01), bandwidth[np.ix_(order, order)], "7B:bf16", 4)
+    network = Hardware(2.5, np.full((4, 4), 0.01), bandwidth[np.ix_(order, order)], "7B:bf16", 4)
     return utilisation(network, [1], places=["ABCD"[k] for k in order], **more)
 
 
@@ -87,7 +87,7 @@ def test_the_picture_shows_the_advice_and_its_alternatives():
 @pytest.mark.exhaustive
 @pytest.mark.parametrize(("bandwidth", "may_overlap"), [("800Gbit/s", True), ("20Mbit/s", False)])
 def test_all_words_stay_inside_the_picture_and_the_screen(bandwidth, may_overlap):
-    given = utilisation(Network(0.5, 1e-5, bandwidth, "70B:bf16", 4), [1, 4, 16, 64, 256], may_overlap=may_overlap)
+    given = utilisation(Hardware(0.5, 1e-5, bandwidth, "70B:bf16", 4), [1, 4, 16, 64, 256], may_overlap=may_overlap)
     assert_fits_a_screen(str(given))
     assert " 0 %" not in str(given)
     figure = given.plot()
@@ -97,7 +97,7 @@ def test_all_words_stay_inside_the_picture_and_the_screen(bandwidth, may_overlap
 
 
 def shares(latency, bandwidth, **more):
-    return utilisation(Network(2.5, latency, bandwidth, "7B:bf16", 4), [1], **more)
+    return utilisation(Hardware(2.5, latency, bandwidth, "7B:bf16", 4), [1], **more)
 
 
 @pytest.mark.slow
@@ -175,7 +175,7 @@ def test_the_advice_obeys_the_question():
 
 
 def test_without_computing_there_is_no_advice():
-    idle = utilisation(Network(0, 1, 1e9, "1MB", 2), [1])
+    idle = utilisation(Hardware(0, 1, 1e9, "1MB", 2), [1])
     assert str(idle).startswith("The workers mostly wait")
     with pytest.raises(vr.UsageError, match="no advice to draw"):
         idle.plot()

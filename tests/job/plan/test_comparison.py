@@ -13,7 +13,7 @@ import verify_rates as vr
 from verify_rates._job.plan import race
 from verify_rates.cli import main
 from verify_rates.solvers.compressors import get_compressor
-from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.step_times import Hardware
 from verify_rates.theory._planning.utilisation import utilisation
 
 REGIONS = Path(__file__).parents[2] / "data" / "networks" / "cloud_regions.csv"
@@ -41,7 +41,7 @@ def test_the_share_of_computing_on_a_ring():
     With overlap, the next average may begin while the last piece of this one is in flight.  The direct sum leaves
     the link free during both of its latencies.
     """
-    network = Network(compute=1, latency="50ms", bandwidth="1Gbit/s", size="1B:bf16", n=4)
+    network = Hardware(compute=1, latency="50ms", bandwidth="1Gbit/s", size="1B:bf16", n=4)
     rows = {(row.message, row.overlaps): row for row in utilisation(network, [1, 16, 64]).exchanges}
     assert len(rows) == 8
     for message, seconds, free in (("16 bits", 24.3, 0.05), ("8 bits", 12.85, 0.1), ("4 bits", 6.85, 0.1)):
@@ -134,7 +134,7 @@ def test_the_details_have_the_times_of_guarantee(two_ways, noise):
 
 
 def test_the_ways_lie_around_the_advice_and_obey_the_question():
-    network = Network(compute=1, latency=1, bandwidth=1e9, size="1B:bf16", n=4)
+    network = Hardware(compute=1, latency=1, bandwidth=1e9, size="1B:bf16", n=4)
     assert (race.choose_lengths(34), race.choose_lengths(1), race.choose_lengths(10**5)) == ([2, 8, 34], [2, 4], [1024])
     ways = race.list_ways(network, [2, 8], [0], sgd_batches=8)
     assert ways["Local SGD (H=8, 8 bits)"][1]["size"] == "1000M:int8" and ways["SGD (B=8)"][1] == {"accumulate": 8}

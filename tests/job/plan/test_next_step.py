@@ -20,7 +20,7 @@ from verify_rates.cli._commands.runs import guarantee
 from verify_rates.theory._notation.units import ModelSize
 from verify_rates.theory._planning.layout import duration
 from verify_rates.theory._planning.next_step import FORMATS
-from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.step_times import Hardware
 
 pytestmark = pytest.mark.slow
 
@@ -201,4 +201,4 @@ def test_a_plan_has_only_the_formats_that_training_sends(collective, least):
     assert ("8 bits" in rows) == (least == 8)
     line = vr.timeline("local_sgd", {"H": 4}, **given | {"size": "350M:int8"})
     assert rows[f"{least} bits"][table.lengths.index(4)] == pytest.approx(given["compute"] / line.seconds_per_step)
-    assert f"Local SGD (H=4, {least} bits)" in list_ways(Network(**given), [4], [0], 0)
+    assert f"Local SGD (H=4, {least} bits)" in list_ways(Hardware(**given), [4], [0], 0)

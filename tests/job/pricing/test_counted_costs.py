@@ -272,6 +272,6 @@ def test_a_plan_for_a_method_proves_no_mispriced_time(monkeypatch):
         return vr.plan("dd_ef_sgd", problem="quadratic(n=4, sigma2=0.1)", target=0.05, d=10**7, **link)
 
     assert math.isfinite(plan().optimum.seconds)
-    scaled(step_price.Network, "seconds_per_step")(monkeypatch, 1 / 2)
+    scaled(step_price.StepPricer, "seconds_per_step")(monkeypatch, 1 / 2)
     with pytest.raises(vr.UsageError, match="no time is proved, since a step is priced at"):
         plan()

@@ -9,7 +9,7 @@ import verify_rates as vr
 from verify_rates._job.experiment.runs import clock_of_runs
 from verify_rates._job.guarantees.premises.costs import find_fault
 from verify_rates.theory._measurements.traces import constant
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 pytestmark = pytest.mark.slow
 
@@ -40,7 +40,7 @@ def on_a_constant_trace(method, steps, hyper=None, **options):
 )
 def test_all_workers_wait_for_a_gossip(method, topology, expected):
     given = MODEL | LINK | {"n": 4, "topology": topology}
-    assert Network(**given).seconds_per_step(method, {}) == pytest.approx(expected)
+    assert StepPricer(**given).seconds_per_step(method, {}) == pytest.approx(expected)
     assert vr.expected_time(method, **given).seconds_per_step == pytest.approx(expected)
     early, late = (on_a_constant_trace(method, steps, topology=topology) for steps in (32, 64))
     assert (late - early) / 32 == pytest.approx(expected)
@@ -54,7 +54,7 @@ def test_a_step_without_links_lets_a_delayed_gossip_catch_up():
         link = max(link, clock) + is_on * transfers
         arrivals.append(link)
         clock = max(clock, arrivals[-1 - tau])
-    network = Network(n=4, compute=1, latency=0, bandwidth=8, size=2, topology=f"intermittent(graph=ring, p={p})")
+    network = StepPricer(n=4, compute=1, latency=0, bandwidth=8, size=2, topology=f"intermittent(graph=ring, p={p})")
     assert network.seconds_per_step("resource_delayed", {"tau": tau}) == pytest.approx(clock / len(drawn), rel=0.01)
 
 

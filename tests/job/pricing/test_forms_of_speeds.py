@@ -11,7 +11,7 @@ import verify_rates as vr
 from verify_rates._support.ignored_warning import IgnoredWarning
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._measurements.profiles import Profile
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 pytestmark = pytest.mark.slow
 
@@ -64,7 +64,7 @@ QUESTIONS = {
         "async_sgd", {"tau": 64}, compute=compute, n=n, sampled=1, **LINK
     ).to_dict(),
     "expected_time": lambda n, compute: str(vr.expected_time("scaffnew", {"p": 1}, compute=compute, n=n, **LINK)),
-    "the seconds of a theorem": lambda n, compute: Network(compute=compute, n=n, **LINK).seconds_per_step(
+    "the seconds of a theorem": lambda n, compute: StepPricer(compute=compute, n=n, **LINK).seconds_per_step(
         get_method("gd"), {}
     ),
 }

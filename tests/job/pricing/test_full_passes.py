@@ -11,7 +11,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers._models import method_as_timed
 from verify_rates.solvers.method import Method
 from verify_rates.theory._measurements.traces import constant
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 N, ROWS, BATCH, P, M, LATENCY = 3, 40, 2, 0.125, 8, 4
 PASS = ROWS // BATCH
@@ -240,5 +240,5 @@ def test_a_pass_in_each_round_is_paid_once_for_any_number_of_local_steps():
 
     method = Method("local", step, Local, LocalHyper, rounds=lambda h: h.H)
     timed, H = method_as_timed(experiment(svrg).problem, method, LocalHyper(0.1, 4)), np.array([1, 2, 7, 100])
-    seconds = Network(**NETWORK, size=8, n=N).seconds_per_step(timed, {"H": H})
+    seconds = StepPricer(**NETWORK, size=8, n=N).seconds_per_step(timed, {"H": H})
     assert seconds * H == pytest.approx(H + PASS + LATENCY)

@@ -174,11 +174,11 @@ def test_the_dimension_and_the_index_of_entries_keep_their_letters():
 
 def test_a_theorem_with_a_second_scale_has_seconds_but_no_order_of_them():
     from verify_rates.theory._time_complexity.answer import InSeconds
-    from verify_rates.theory._time_complexity.step_price import Network
+    from verify_rates.theory._time_complexity.step_price import StepPricer
     from verify_rates.theory._time_complexity.theorem_law import law_of_theorem
 
     law = law_of_theorem(theorem("signum"))
-    answer = InSeconds(law, Network(compute=1, latency=1, bandwidth=8, size=4))
+    answer = InSeconds(law, StepPricer(compute=1, latency=1, bandwidth=8, size=4))
     values = dict.fromkeys(law.letters, 1.0) | {"sigma2": 0.0, "beta": 0.5}
     best = answer.best(values, 0.1)
     assert law.bound_at(values | {"gamma": best.gamma, "k": best.rounds}) <= 0.1

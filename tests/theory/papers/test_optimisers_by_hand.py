@@ -15,7 +15,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.solvers.methods.gd import Hyper, State
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory.papers import ab_training, cocoa, decoupled_diloco, gtopk, loscar, resource_allocation
-from verify_rates.theory.protocols._messages import Network
+from verify_rates.theory.protocols._messages import RankClocks
 
 ROUNDING = 1e-10  # of a few dozen steps
 D = 12
@@ -110,7 +110,7 @@ def test_gtopk_is_the_released_tree(run, n):
     problem = quadratic(n) if n > 1 else vr.get_problem("quadratic", n=1, d=D)
     x, residuals = START.copy(), np.zeros((n, D))
     for _ in range(30):
-        pairs, residuals = gtopk.step(residuals, problem.grads(x), 3, Network(n, 0, 0))
+        pairs, residuals = gtopk.step(residuals, problem.grads(x), 3, RankClocks(n, 0, 0))
         for index, value in pairs.items():
             x[index] -= 0.1 * value / n
     final = run("gtopk", problem, {"gamma": 0.1}, 30, compressor="topk:3")

@@ -7,7 +7,7 @@ import pytest
 
 from verify_rates.errors import UsageError
 from verify_rates.theory.protocols._lines import function
-from verify_rates.theory.protocols._messages import Network, all_gather, broadcast, ring_all_reduce, tree_reduce
+from verify_rates.theory.protocols._messages import RankClocks, all_gather, broadcast, ring_all_reduce, tree_reduce
 
 BROKEN = [
     ("deco", "PACE", "Max(T_comp, T_tx, (T_comp + T_tx + lat)/(tau + 2))", "cycle_time", {"tau": 1}),
@@ -57,7 +57,7 @@ def test_a_broken_ring_is_noticed(monkeypatch):
 @pytest.mark.parametrize("n", [1, 2, 3, 4, 6])
 @pytest.mark.parametrize("d", [1, 5, 12])
 def test_a_ring_sums_and_costs_the_formula_where_chunks_are_equal(n, d):
-    net = Network(n, Fraction(3), Fraction(1, 2))
+    net = RankClocks(n, Fraction(3), Fraction(1, 2))
     vectors = [[(7 * i + 3 * j) % 11 for j in range(d)] for i in range(n)]
     assert ring_all_reduce(net, vectors) == [[sum(column) for column in zip(*vectors, strict=True)]] * n
     said = 2 * (n - 1) * Fraction(3) + Fraction(2 * (n - 1), n) * d * Fraction(1, 2)
@@ -67,20 +67,20 @@ def test_a_ring_sums_and_costs_the_formula_where_chunks_are_equal(n, d):
 @pytest.mark.parametrize("n", [1, 2, 8])
 def test_gather_reduce_and_broadcast(n):
     items = [[i, i] for i in range(n)]
-    assert all_gather(Network(n, 1, 1), items, 1) == [[x for item in items for x in item]] * n
-    assert tree_reduce(Network(n, 1, 1), items, lambda a, b: a + b, len) == [x for item in items for x in item]
-    net = Network(n, 1, 1)
+    assert all_gather(RankClocks(n, 1, 1), items, 1) == [[x for item in items for x in item]] * n
+    assert tree_reduce(RankClocks(n, 1, 1), items, lambda a, b: a + b, len) == [x for item in items for x in item]
+    net = RankClocks(n, 1, 1)
     broadcast(net, 5)
     assert net.seconds == 6 * (n.bit_length() - 1)
 
 
 def test_bad_networks_are_one_sentence():
     with pytest.raises(UsageError, match="power of two"):
-        all_gather(Network(3, 1, 1), [[1]] * 3, 1)
+        all_gather(RankClocks(3, 1, 1), [[1]] * 3, 1)
     with pytest.raises(UsageError, match="one message at a time"):
-        Network(3, 1, 1).together([(0, 1, 1), (2, 1, 1)])
+        RankClocks(3, 1, 1).together([(0, 1, 1), (2, 1, 1)])
     with pytest.raises(UsageError, match="at least 1"):
-        Network(0, 1, 1)
+        RankClocks(0, 1, 1)
 
 
 def test_formulas_stay_fractions():

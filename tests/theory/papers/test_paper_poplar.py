@@ -15,13 +15,13 @@ def test_a_sweep_over_too_few_budgets_is_noticed(monkeypatch):
 
 
 def test_more_steps_for_a_slower_collective_are_noticed(monkeypatch):
-    monkeypatch.setattr(poplar, "sweep", lambda curves, gbs, c=0: poplar.Plan(1, int(c), ()))
+    monkeypatch.setattr(poplar, "sweep", lambda curves, gbs, c=0: poplar.MicroBatches(1, int(c), ()))
     assert poplar.steps_fall(1, 1, 1).lower > 0
 
 
 def test_other_shares_are_noticed(monkeypatch):
     monkeypatch.setattr(
-        poplar, "proportional", lambda v, gbs: poplar.Plan(gbs / sum(v) * 2, 1, tuple(gbs / len(v) for _ in v))
+        poplar, "proportional", lambda v, gbs: poplar.MicroBatches(gbs / sum(v) * 2, 1, tuple(gbs / len(v) for _ in v))
     )
     assert poplar.proportional_is_optimal(2, 2, 4).lower > 0
     honest = poplar.printed_level

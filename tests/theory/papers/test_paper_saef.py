@@ -105,7 +105,7 @@ def test_only_the_smoothness_of_every_worker_will_do():
 
 
 def test_a_ring_sends_what_it_must():
-    net = messages.Network(3, 0, 0)
+    net = messages.RankClocks(3, 0, 0)
     assert messages.ring_all_reduce(net, [[1, 2, 3, 4]] * 3) == [[3, 6, 9, 12]] * 3 and sum(net.words) == 2 * 2 * 4
     assert messages.ring_numbers(1, 5) == 0
 

@@ -23,7 +23,7 @@ from verify_rates.theory.papers import (
     lasgd,
     semantic_comm,
 )
-from verify_rates.theory.protocols._messages import Network
+from verify_rates.theory.protocols._messages import RankClocks
 
 ONE_OF_A_ROW = {"M": 2, "n": 3, "steps": 400, "seed": 0, "s": 0, "c": 0.5}
 
@@ -118,15 +118,15 @@ def test_what_is_refuted_has_a_witness_in_words(claim_id):
 
 def test_gtopk_keeps_the_whole_gradient_where_k_is_d():
     data = np.random.default_rng(0).integers(-9, 9, (4, 5)).tolist()
-    found, residuals = gtopk.step([[0] * 5] * 4, data, 5, Network(4, 1, 1))
+    found, residuals = gtopk.step([[0] * 5] * 4, data, 5, RankClocks(4, 1, 1))
     assert found == {i: sum(v[i] for v in data) for i in range(5)} and residuals == [[0] * 5] * 4
 
 
 def test_gtopk_refuses():
     with pytest.raises(UsageError, match="between 1 and d"):
-        gtopk.step([[0]], [[1]], 2, Network(1, 1, 1))
+        gtopk.step([[0]], [[1]], 2, RankClocks(1, 1, 1))
     with pytest.raises(UsageError, match="power of two"):
-        gtopk.step([[0]] * 3, [[1]] * 3, 1, Network(3, 1, 1))
+        gtopk.step([[0]] * 3, [[1]] * 3, 1, RankClocks(3, 1, 1))
 
 
 def test_a_put_back_that_drops_is_noticed(monkeypatch):

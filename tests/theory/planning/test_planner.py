@@ -19,7 +19,7 @@ from verify_rates.theory._planning import planner
 from verify_rates.theory._planning.choice import UNREACHED, Choice
 from verify_rates.theory._planning.closed_loop import OBJECTIVES
 from verify_rates.theory._planning.planner import plan, steps_needed
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._timeline.line import timeline
 from verify_rates.theory.claims import claims
 
@@ -314,13 +314,13 @@ def test_a_period_is_chosen_by_the_network():
 
 @pytest.mark.slow
 def test_a_survey_prices_only_the_shares_that_may_win(planned, monkeypatch):
-    priced, price = [], Network.seconds_per_step
+    priced, price = [], StepPricer.seconds_per_step
 
     def counted(self, method, settings):
         priced.append(np.size(settings["tau"]) > 1)
         return price(self, method, settings)
 
-    monkeypatch.setattr(Network, "seconds_per_step", counted)
+    monkeypatch.setattr(StepPricer, "seconds_per_step", counted)
     found = planned.sensitivity(latency=[1, 2, 3], bandwidth=[1e8, 2e8, 3e8])
     assert sum(priced) < np.size(found.seconds) * len(SMALL["delta"])
 

@@ -15,7 +15,7 @@ from verify_rates.cli import main
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._time_complexity.answer import InSeconds
 from verify_rates.theory._time_complexity.law import Law
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory.papers import deco
 
 LINK = {"compute": 0.01, "latency": 0.1, "bandwidth": 1e10, "size": 5e7, "n": 4}
@@ -24,7 +24,7 @@ CONSTANTS = {"L": 1, "mu": 0.02, "D": 1, "F0": 1, "n": 4, "sigma2": 1, "zeta2_st
 
 @pytest.mark.slow
 def test_the_regimes_of_delayed_error_feedback():
-    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK))
+    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), StepPricer(**LINK))
     assert list(map(str, seconds.regimes["latency"])) == ["F0*L*T_lat/eps"]
     assert seconds.borders == {"latency": "T_lat/T_comp >= N", "bandwidth": "T_bw/T_comp >= min(N, N/Z, N^2/V)"}
     assert seconds.rule == {"delta": "min(1, T_comp/T_bw)", "tau": "max(1, T_lat/T_comp)"}
@@ -35,14 +35,14 @@ def test_the_regimes_of_delayed_error_feedback():
 @pytest.mark.parametrize("kind", ["strong", "nonconvex"])
 @pytest.mark.parametrize("name", ["ef_sgd", "ef21", "diana", "dd_ef_sgd", "local_sgd"])
 def test_the_border_of_one_cost_does_not_depend_on_the_other(name, kind):
-    borders = InSeconds(law_for(name, kind, seconds=0), Network(**LINK)).borders
+    borders = InSeconds(law_for(name, kind, seconds=0), StepPricer(**LINK)).borders
     assert "T_bw" not in borders["latency"] and "T_lat" not in borders["bandwidth"]
     if name == "ef_sgd":  # a step takes T_comp + T_lat + delta T_bw
         assert borders["latency"] == "T_lat/T_comp >= 1"
 
 
 def test_a_synchronous_method_is_bound_by_its_largest_cost_and_names_its_numbers():
-    seconds = InSeconds(law_for("gd", "nonconvex"), Network(**LINK), CONSTANTS, 0.1)
+    seconds = InSeconds(law_for("gd", "nonconvex"), StepPricer(**LINK), CONSTANTS, 0.1)
     assert seconds.borders == {"latency": "T_lat/T_comp >= 1", "bandwidth": "T_bw/T_comp >= 1"}
     assert "N =" not in str(seconds)
     assert "at F0 = 1, L = 1, n = 4, sigma2 = 1: " in str(seconds)
@@ -50,7 +50,7 @@ def test_a_synchronous_method_is_bound_by_its_largest_cost_and_names_its_numbers
 
 @pytest.mark.slow
 def test_the_order_of_local_steps_says_that_it_leaves_out_one_step_a_round():
-    first, *others = str(InSeconds(law_for("local_sgd", "nonconvex"), Network(**LINK))).splitlines()
+    first, *others = str(InSeconds(law_for("local_sgd", "nonconvex"), StepPricer(**LINK))).splitlines()
     assert "best gamma and H >= 2" in first
     (plain,) = (line for line in others if "H = 1," in line)
     assert "Z" not in plain
@@ -58,7 +58,7 @@ def test_the_order_of_local_steps_says_that_it_leaves_out_one_step_a_round():
 
 @pytest.mark.slow
 def test_no_delay_hides_the_latencies_of_a_ring():
-    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK, collective="ring"))
+    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), StepPricer(**LINK, collective="ring"))
     assert "F0*L*T_lat*sigma2/(eps**2*n)" in map(str, seconds.regimes["latency"])
     assert seconds.costs["T_lat"] == pytest.approx(6 * 0.1)
 
@@ -72,7 +72,7 @@ def test_the_order_stays_within_a_constant_of_the_search(method, least, most):
     """
     law = law_for(method, "nonconvex", {"beta": 0.5} if method == "co2" else {})
     rng = np.random.default_rng(1)
-    network = Network(**LINK | {"n": 2})
+    network = StepPricer(**LINK | {"n": 2})
     searched, ratios = [], []
     for _ in range(8):
         sigma2, zeta2_sup, latency, slowness = 10 ** rng.uniform([-2, -2, -3, -3], [5, 5, 2, 2])
@@ -92,7 +92,7 @@ def test_the_order_stays_within_a_constant_of_the_search(method, least, most):
 @pytest.mark.slow
 @pytest.mark.parametrize(("method", "kind"), [("local_sgd", "nonconvex"), ("dd_ef_sgd", "strong")])
 def test_the_best_settings_keep_their_promise_and_no_neighbour_is_faster(method, kind):
-    law, network = law_for(method, kind), Network(**LINK)
+    law, network = law_for(method, kind), StepPricer(**LINK)
     best = InSeconds(law, network).best(CONSTANTS, 0.05)
     values = CONSTANTS | best.settings | {"gamma": best.gamma}
     assert best.gamma <= law.limit_at(values)
@@ -109,7 +109,7 @@ def test_the_best_settings_keep_their_promise_and_no_neighbour_is_faster(method,
 @pytest.mark.slow
 def test_the_latency_within_a_node_does_not_count_as_a_transfer():
     nodes = "hierarchical(per_node=2, local_latency=5us, local_bandwidth=450GB/s)"
-    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK, collective=nodes))
+    seconds = InSeconds(law_for("dd_ef_sgd", "nonconvex"), StepPricer(**LINK, collective=nodes))
     assert 0.04 < seconds.costs["T_bw"] < 0.04 * 4 * 2
 
 
@@ -130,7 +130,7 @@ def test_a_claim_promises_nothing_outside_its_setting():
 def test_of_a_claim_with_unknown_constants_only_the_exponents_count():
     law = law_for("dd_ef_sgd", "strong", claim="deco.7")
     assert not law.has_constants
-    assert InSeconds(law, Network(**LINK)).rule == {"delta": "min(1, T_comp/T_bw)", "tau": "max(1, T_lat/T_comp)"}
+    assert InSeconds(law, StepPricer(**LINK)).rule == {"delta": "min(1, T_comp/T_bw)", "tau": "max(1, T_lat/T_comp)"}
 
 
 @pytest.mark.parametrize(("claim", "why"), [("tailopt.2", "limit it from above"), ("deco.7", "about convex functions")])
@@ -141,17 +141,17 @@ def test_a_claim_without_a_law_says_why(claim, why):
 
 @pytest.mark.slow
 def test_a_method_with_coins_has_numbers_and_no_order():
-    seconds = InSeconds(law_for("scaffnew", "strong"), Network(**LINK), CONSTANTS | {"p": 0.25}, 0.1)
+    seconds = InSeconds(law_for("scaffnew", "strong"), StepPricer(**LINK), CONSTANTS | {"p": 0.25}, 0.1)
     assert "no formula in seconds" in str(seconds)
     assert seconds.to_dict()["best"]["seconds_per_step"] == pytest.approx(0.01 + 0.25 * 0.14)
 
 
 @pytest.mark.slow
 def test_the_order_says_that_terms_vanish_without_compression():
-    timed = InSeconds(law_for("dd_ef_sgd", "nonconvex"), Network(**LINK))
+    timed = InSeconds(law_for("dd_ef_sgd", "nonconvex"), StepPricer(**LINK))
     assert timed.best({"L": 1, "F0": 1, "sigma2": 0, "zeta2_sup": 1, "n": 4}, 1e-6).settings["delta"] == 1
     assert "with the best gamma, delta <= 1/2 and tau" in str(timed) and "with delta = 1 some terms" in str(timed)
-    assert "delta = 1" not in str(InSeconds(law_for("gd", "nonconvex"), Network(**LINK)))
+    assert "delta = 1" not in str(InSeconds(law_for("gd", "nonconvex"), StepPricer(**LINK)))
 
 
 @pytest.mark.slow
@@ -202,11 +202,11 @@ def without_defaults(name):
 def test_hyper_parameters_need_no_defaults(name):
     law = law_for(name, "nonconvex")
     own = replace(law, method=without_defaults(name))
-    assert str(InSeconds(own, Network(**LINK))) == str(InSeconds(law, Network(**LINK)))
+    assert str(InSeconds(own, StepPricer(**LINK))) == str(InSeconds(law, StepPricer(**LINK)))
 
 
 @pytest.mark.slow
 def test_a_probability_of_communication_is_not_guessed():
     law = Law.from_text(without_defaults("scaffnew"), "F0/(gamma*k)", "1/L", measure="grad_norm", take="mean")
     with pytest.raises(vr.UsageError, match="need a value for p"):
-        str(InSeconds(law, Network(**LINK)))
+        str(InSeconds(law, StepPricer(**LINK)))

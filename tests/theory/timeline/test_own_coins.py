@@ -8,7 +8,7 @@ import pytest
 import verify_rates as vr
 from verify_rates._job.pricing.run_seconds import seconds_of
 from verify_rates.theory._measurements.traces import constant
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 pytestmark = pytest.mark.slow
 
@@ -36,7 +36,7 @@ def test_only_those_with_heads_join_a_collective(collective, exchange):
     expected, hyper = 4 * COMPUTE + np.where(heads(), exchange(heads()), 0).mean(), {"p": P, "H": 4}
     given = NETWORK | {"collective": collective}
     assert vr.timeline("fedavg", hyper, **given).seconds_per_round == pytest.approx(expected, rel=SIMULATED)
-    assert 4 * Network(**given).seconds_per_step("fedavg", hyper) == pytest.approx(expected, rel=SIMULATED)
+    assert 4 * StepPricer(**given).seconds_per_step("fedavg", hyper) == pytest.approx(expected, rel=SIMULATED)
     link = {name: value for name, value in given.items() if name != "n"}
     runs = vr.simulate("fedavg", f"quadratic(n={N}, d=4)", hyper | {"gamma": 0.1}, steps=8)
     assert seconds_of(runs, link)[-1] == pytest.approx(2 * expected, rel=SIMULATED)
@@ -79,7 +79,7 @@ def test_direct_sends_no_zeros_on_equal_links_or_a_constant_trace(method, hyper,
     expected = pytest.approx(vr.timeline(method, hyper, **given).seconds_per_step)
     table = given | {"latency": (LATENCY * (1 - np.eye(given["n"]))).tolist()}
     assert vr.timeline(method, hyper, **table).seconds_per_step == expected
-    assert Network(**table).seconds_per_step(method, hyper) == expected
+    assert StepPricer(**table).seconds_per_step(method, hyper) == expected
     trace = constant(given.pop("bandwidth"), given.pop("latency"))
     assert vr.run_along(method, hyper, trace, steps=4, **given).seconds_per_step == expected
 

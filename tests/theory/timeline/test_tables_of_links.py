@@ -6,7 +6,7 @@ from plain_clocks import round_seconds_by_simulation
 
 import verify_rates as vr
 from verify_rates.solvers.topologies import get_topology
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 NETWORK = {"compute": "10ms", "bandwidth": "100Mbit/s", "size": "100kB", "n": 4}
 CASES = [
@@ -39,7 +39,7 @@ def test_unequal_links_cost_what_a_clock_shows(method, hyper, more, collective):
     given = {"latency": np.random.default_rng(0).uniform(0, 0.08, (4, 4)), "collective": collective, **NETWORK, **more}
     line = vr.timeline(method, hyper, **given)
     assert line.seconds_per_round == pytest.approx(round_seconds_by_simulation(method, hyper, **given))
-    assert Network(**given).seconds_per_step(method, hyper) == pytest.approx(line.seconds_per_step)
+    assert StepPricer(**given).seconds_per_step(method, hyper) == pytest.approx(line.seconds_per_step)
 
 
 @pytest.mark.slow
@@ -79,7 +79,7 @@ def test_gossip_costs_one_upload_for_each_neighbour_on_any_links(topology, n, li
         given = {"compute": compute.tolist(), "latency": latency, "bandwidth": bandwidth, "size": 1e6, "link": link}
         expected = gossip_by_hand(hears, compute, 8e6 / bandwidth, latency, link == "blocking")
         assert vr.timeline("gossip_sgd", topology=topology, **given).seconds_per_step == pytest.approx(expected)
-        assert Network(topology=topology, **given).seconds_per_step("gossip_sgd", {}) == pytest.approx(expected)
+        assert StepPricer(topology=topology, **given).seconds_per_step("gossip_sgd", {}) == pytest.approx(expected)
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.solvers.method import get_method
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._timeline.line import timeline
 
 ENTRIES = 1000
@@ -47,7 +47,7 @@ def test_the_formula_and_the_fast_seconds_are_those_of_the_time_line(method, mor
     letters = {name: name for name in letters_of(method)}
     line = timeline(method, letters, compute=1, latency=1, bandwidth=1, compressor="topk:delta", **given)
     least = {text.split()[0]: int(text.split()[2]) for text in line.region if ">=" in text}
-    network = Network(compute=1, latency=1, bandwidth=1, **given)
+    network = StepPricer(compute=1, latency=1, bandwidth=1, **given)
     rng = np.random.default_rng(0)
     for kept in (1, 7, 60, 150, 700):
         costs, link, counts = drawn(rng, method, least)
@@ -63,14 +63,14 @@ def test_the_formula_and_the_fast_seconds_are_those_of_the_time_line(method, mor
 def test_values_that_the_letters_do_not_cover_are_read_by_themselves():
     link = {"compute": 1, "latency": 5, "bandwidth": 8, "size": 4}
     H, tau = np.meshgrid([1, 3], [0, 2])
-    fast = Network(**link).seconds_per_step("co2", {"H": H, "tau": tau})
+    fast = StepPricer(**link).seconds_per_step("co2", {"H": H, "tau": tau})
     timed = [vr.timeline("co2", {"H": h, "tau": t}, **link).seconds_per_step for t in (0, 2) for h in (1, 3)]
     assert fast.ravel() == pytest.approx(timed)
 
 
 def test_a_method_with_coins_gets_its_expected_time():
     link = {"compute": 1, "latency": 2, "bandwidth": 8, "size": 4}
-    assert Network(**link).seconds_per_step("scaffnew", {"p": 0.25}) == pytest.approx(1 + 6 / 4)
+    assert StepPricer(**link).seconds_per_step("scaffnew", {"p": 0.25}) == pytest.approx(1 + 6 / 4)
 
 
 @pytest.mark.parametrize("method", ["gossip_pga", "streaming_diloco"])

@@ -10,7 +10,7 @@ from plain_clocks import round_seconds_by_simulation
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.theory._measurements.traces import constant
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 pytestmark = pytest.mark.slow
 
@@ -87,7 +87,7 @@ def test_cycles_clocks_and_the_search_agree(method, hyper, more, collective):
     given = FAR | more | {"collective": collective}
     line = vr.timeline(method, hyper, **given)
     assert round_seconds_by_simulation(method, hyper, **given) == pytest.approx(line.seconds_per_round)
-    assert Network(**given).seconds_per_step(method, hyper) == pytest.approx(line.seconds_per_step)
+    assert StepPricer(**given).seconds_per_step(method, hyper) == pytest.approx(line.seconds_per_step)
     costs = {"T_comp": 0.2, "lat": 1, "T_tx": line.graph._sizes[0]}
     at_costs = line.formula.subs({letter: costs[letter.name] for letter in line.formula.free_symbols})
     assert float(at_costs) == pytest.approx(line.seconds_per_step)
@@ -101,7 +101,7 @@ def test_gloo_refuses_what_it_has_no_price_for():
 
 
 def test_whole_vectors_pay_nothing_for_compressing():
-    free, costly = Network(**FAR), Network(**FAR, encode=0.12)
+    free, costly = StepPricer(**FAR), StepPricer(**FAR, encode=0.12)
     for delta, added in ((1, 0), (0.01, 0.12)):
         times = [network.seconds_per_step("ef_sgd", {"delta": delta}) for network in (free, costly)]
         assert times[1] - times[0] == pytest.approx(added)
@@ -110,7 +110,7 @@ def test_whole_vectors_pay_nothing_for_compressing():
 def test_the_default_names_its_server_and_the_prices_that_differ_by_a_quarter():
     assert "an ideal parameter server" in str(vr.timeline("gd", **FAR))
     settings = {"tau": 8, "delta": 1 / 128}
-    sentence = Network(**FAR).on_real_exchanges(lambda network: network.seconds_per_step("dd_ef_sgd", settings))
+    sentence = StepPricer(**FAR).on_real_exchanges(lambda network: network.seconds_per_step("dd_ef_sgd", settings))
     assert sentence == "A step takes 0.2 s here and 3.04 s with collective='gloo'."
 
 

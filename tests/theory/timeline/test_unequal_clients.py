@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._timeline.random_pace import SAMPLE
 
 pytestmark = pytest.mark.slow
@@ -41,7 +41,7 @@ def test_a_speed_that_holds_for_a_round_does_not_average_out(sampled):
     """The slowest of m exponential times has the mean 1 + 1/2 + ... + 1/m."""
     times, hyper = "exponential(mean=1s, per=round)", {"H": 4}
     expected = sum(1 / k for k in range(1, (sampled or 4) + 1)) + (TRANSFER + LATENCY) / 4
-    network = Network(compute=1, n=4, sampled=sampled, **LINK).with_random_times(times)
+    network = StepPricer(compute=1, n=4, sampled=sampled, **LINK).with_random_times(times)
     assert network.seconds_per_step("fedavg", hyper) == pytest.approx(expected, rel=SIMULATED)
     line = vr.timeline("fedavg", hyper, compute=times, n=4, sampled=sampled, **LINK)
     assert line.seconds_per_step == pytest.approx(expected, abs=4 * line.standard_error)

@@ -5,7 +5,7 @@ from click.testing import CliRunner
 
 import verify_rates as vr
 from verify_rates.cli import main
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 LINK = {"compute": 1, "latency": 2, "bandwidth": 1, "size": 4 * 64}
 MESSAGE, DENSE = 8 * (32 + 6), 64 * 32  # bits of top-8, and of a whole vector
@@ -14,7 +14,7 @@ PROBLEM = "quadratic(d=64, n=8, mu=0.5)"
 
 @pytest.mark.parametrize(("method", "by_default"), [("ef_sgd", DENSE), ("saef", 2 * MESSAGE + 2)])
 def test_the_price_of_a_step(method, by_default):
-    network = Network(**LINK, n=8, compressor="topk:8")
+    network = StepPricer(**LINK, n=8, compressor="topk:8")
     assert network.seconds_per_step(method, {}) == 3 + by_default
     assert network.replace(collective="uploads").seconds_per_step(method, {}) == 3 + MESSAGE
 

@@ -31,7 +31,7 @@ from verify_rates.theory._lyapunov.prove_theorem.parametric_round import (
 )
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 WEIGHT_NAMES = ("r", "q", "weight")  # the first that the method does not use is taken
 FLOOR_OVER_WEIGHT = 4  # any number would do: a proof with another one is a proof with this, for another r
@@ -41,7 +41,7 @@ ONE_THRESHOLD = (
 )
 
 
-def set_scales(template: Template, asked: Question) -> Template:
+def set_scales(template: Template, asked: WorstCaseQuestion) -> Template:
     """Return the template with its second scale, if it needs one, and with step sizes that scale with L.
 
     ``asked`` is the user's question, before it was scaled to L = 1.  Unsupported is raised if no choice of the scales
@@ -85,7 +85,7 @@ def _add_free_weight(template: Template, operators: Sequence[Operator]) -> Templ
     return replace(template, scale=name, operator_floor=sp.Integer(FLOOR_OVER_WEIGHT * rank))
 
 
-def _set_threshold(template: Template, asked: Question) -> Template:
+def _set_threshold(template: Template, asked: WorstCaseQuestion) -> Template:
     """Find the hyper-parameter that is the clipping threshold: the one without which the step scales with L."""
     for candidate in _threshold_candidates(template):
         others = {name: value for name, value in asked.hyper._asdict().items() if name != candidate.scale}

@@ -1,6 +1,6 @@
 """The entry of the search for a theorem: which stages run, in which order, and with how much of the time.
 
-The ``Question`` is a method with the user's numbers and a class of problems.  The result says that for
+The ``WorstCaseQuestion`` is a method with the user's numbers and a class of problems.  The result says that for
 ``gamma <= limit``, the error is at most a term that falls with k, plus a *floor* that does not.
 
 1. A theorem for every number H of local steps, if the method has any.  Otherwise, or if none is found, at the given H.
@@ -48,7 +48,7 @@ from verify_rates.theory._lyapunov.prove_theorem.barrier import load_solver
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind
 from verify_rates.theory._symbolic.assumptions.table import CONSTANTS
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.solution import one_thread
 
 TIME_FOR_EVERY_H = 0.7  # of the total time; the rest is for the theorem at one H
@@ -81,7 +81,7 @@ def search(template: Template, clock: Clock) -> SearchResult:
         return result._replace(finding=add_vanishing_factors(improve_constants(result.finding, clock), clock))
 
 
-def first_template(question: Question, take: Take, one_matrix: bool) -> Template:
+def first_template(question: WorstCaseQuestion, take: Take, one_matrix: bool) -> Template:
     """Return the template with L = 1 and no extra parameters.  Raise Unsupported if the step can have no theorem.
 
     ``take`` says whether the last state or a mean is bounded, and ``one_matrix`` that all rounds have the same matrix.
@@ -97,7 +97,7 @@ def first_template(question: Question, take: Take, one_matrix: bool) -> Template
     return set_scales(template, question)  # a step that clips or normalises has a second scale beside L
 
 
-def _scale_to_unit_smoothness(question: Question) -> Question:
+def _scale_to_unit_smoothness(question: WorstCaseQuestion) -> WorstCaseQuestion:
     """Return the question for f/L.  A compressor that is both unbiased and contractive only counts as unbiased."""
     setting = question.setting
     if gamma := question.hyper._asdict().get("gamma"):

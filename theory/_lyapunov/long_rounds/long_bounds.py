@@ -22,7 +22,7 @@ from verify_rates.theory._lyapunov.long_rounds.long_round import ChainedRound
 from verify_rates.theory._lyapunov.proof.rate_choice import Bounds, Goal
 from verify_rates.theory._lyapunov.proof.rate_program import ACCURACY, Proof, Shape, Take
 from verify_rates.theory._lyapunov.rounds.scripted_round import MAX_STEPS, LongRound
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 LONG_FROM = 9  # steps of a round from which the long way is taken where it applies
 MESH = Mesh(growth=2, degree=2)
@@ -66,13 +66,13 @@ class LongBounds(Bounds):
     hastily = at_share  # its solver makes one try in any case
 
 
-def _checked(question: Question, take: Take, goal: Goal, ahead: int) -> LongBounds:
+def _checked(question: WorstCaseQuestion, take: Take, goal: Goal, ahead: int) -> LongBounds:
     chained = ChainedRound(question, ahead)
     chained.check(take)
     return LongBounds(chained, take, goal)
 
 
-def long_bounds(question: Question, take: Take, goal: Goal, ahead: int = 0) -> LongBounds | None:
+def long_bounds(question: WorstCaseQuestion, take: Take, goal: Goal, ahead: int = 0) -> LongBounds | None:
     """The bounds of a long round, or None where the round is treated step by step.  LongRound if neither way works."""
     if question.steps > MAX_STEPS:
         try:

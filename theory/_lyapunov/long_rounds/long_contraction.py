@@ -31,7 +31,7 @@ from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.reachable.features import Features, Lyapunov
 from verify_rates.theory._symbolic.scripts.script import COMPRESSIONS, GRADIENTS, Word
 from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Coefficients, combination
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 LONGEST_SHORT_ROUND = 20  # steps; up to here the whole round is solved, which gives a closer lower end
 _WORDS = frozenset({Word.FULL_GRAD, Word.GOSSIP, *COMPRESSIONS})  # nothing is drawn
@@ -56,7 +56,7 @@ class _AtModel(ChainedRound):
 class LongContraction:
     """The search for the contraction of a checked question.  Unsupported if its round is no long one."""
 
-    question: Question
+    question: WorstCaseQuestion
 
     @cached_property
     def round(self) -> ChainedRound:
@@ -151,7 +151,7 @@ class LongContraction:
         return Lyapunov(features, tuple(mean_names), tuple(dev_names), matrices[0], matrices[1], {"x": gap})
 
 
-def long_contraction(question: Question, ahead: int | None = None) -> LongContraction | None:
+def long_contraction(question: WorstCaseQuestion, ahead: int | None = None) -> LongContraction | None:
     """The finished search, or None where the round is treated step by step.  Unsupported if neither way works."""
     setting = question.setting
     is_of_a_rate = setting.zeta2_star or setting.Delta2 or setting.unbiased or setting.downlink

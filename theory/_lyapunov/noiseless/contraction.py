@@ -49,7 +49,7 @@ from verify_rates.theory._symbolic.reachable.invariants import Reach
 from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._typeset.text import Latex
 from verify_rates.theory._typeset.theorems import contraction_theorem, require_bound
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.result import WorstCase
 
 with later():
@@ -124,7 +124,7 @@ class Contraction(LyapunovAnswer):
         return formula_of(Statement(self.statement), Ends(self.lower, self.upper), seconds)
 
 
-def best_contraction(question: Question, ahead: int | None, n: int | str, began: float) -> Contraction:
+def best_contraction(question: WorstCaseQuestion, ahead: int | None, n: int | str, began: float) -> Contraction:
     """By a chain for a long round, and otherwise in fractions where that succeeds.  ``began`` is when it was asked."""
     if search := long_contraction(question, ahead):
         answer = _finished(_of_long_round(search), began, n)
@@ -141,7 +141,7 @@ def _finished(answer: Contraction, began: float, n: int | str) -> Contraction:
 class _CheckedWhenRead(Contraction):
     """A contraction with a proof in fractions.  It needs no ``check``, which is solved only when it is read."""
 
-    question: Question
+    question: WorstCaseQuestion
 
     @classmethod
     def _without_check(cls, answer: Contraction, **more: object) -> Self:

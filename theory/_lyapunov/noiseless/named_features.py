@@ -26,7 +26,7 @@ from verify_rates.theory._symbolic.reachable.features import Features, Lyapunov,
 from verify_rates.theory._symbolic.scripts.random_round import coordinates
 from verify_rates.theory._symbolic.scripts.script import Call, Script, Word, Writer
 from verify_rates.theory._symbolic.vectors.algebra import Form, Vec, echelon, transposed
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 
 class _NameReader(Writer):
@@ -96,7 +96,7 @@ class NamedBounds(Bounds):
         return [self.shape(factor)]
 
 
-def named_bounds(one_round: Round, question: Question) -> NamedBounds | None:
+def named_bounds(one_round: Round, question: WorstCaseQuestion) -> NamedBounds | None:
     """The bounds of a question over the features of a round.  None if scripts refuse it, or would count otherwise."""
     features = replace(named_features(one_round, *one_round.begin()), kept=None)
     try:

@@ -40,7 +40,7 @@ from verify_rates.theory._symbolic.interpreters.world import PepWorld
 from verify_rates.theory._symbolic.reachable.features import Lyapunov
 from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Form
 from verify_rates.theory._symbolic.vectors.records import Hyper, PlainData, State
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 PROGRESS_SHARES = (0.9, 0.7, 0.5, 0.3, 0.1)  # 1 - q is tried at these shares of its value for a shared minimiser
 PROGRESS_LOSS = 1e-3  # the verified 1 - q is smaller by this share, which covers the error of the search
@@ -94,7 +94,7 @@ class Neighbourhood(LyapunovAnswer):
         yield from super()._lines()
 
 
-def in_fractions(question: Question, ahead: int | None) -> Neighbourhood | None:
+def in_fractions(question: WorstCaseQuestion, ahead: int | None) -> Neighbourhood | None:
     """The view of a rate, if the prover finds one."""
     one_round = Round.of(_with_heterogeneity(question, None), ahead)
     _refuse(one_round)
@@ -144,7 +144,7 @@ def _by_their_floors(bounds: NamedBounds, shared_factor: Fraction) -> list[Proof
     return [best.program.least(FLOOR_LOSS * float(best.floor / best.start), START_ACCURACY), *by_floor]
 
 
-def neighbourhood_of(question: Question, ahead: int | None) -> Neighbourhood:
+def neighbourhood_of(question: WorstCaseQuestion, ahead: int | None) -> Neighbourhood:
     """The neighbourhood of a checked question, verified numerically.
 
     Its ``zeta2_star`` may be 0 or None too.  Then ``V_0 <= start * ||x_0 - x*||^2``.
@@ -170,7 +170,7 @@ def neighbourhood_of(question: Question, ahead: int | None) -> Neighbourhood:
     return replace(answer, distance=size * answer.distance, statement=one_round.statement | {"zeta2_star": size})
 
 
-def _with_heterogeneity(question: Question, zeta2_star: Fraction | None) -> Question:
+def _with_heterogeneity(question: WorstCaseQuestion, zeta2_star: Fraction | None) -> WorstCaseQuestion:
     return replace(question, setting=replace(question.setting, zeta2_star=zeta2_star))
 
 

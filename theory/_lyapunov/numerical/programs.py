@@ -48,7 +48,7 @@ from verify_rates.theory._symbolic.vectors.records import Hyper, PlainData, Stat
 from verify_rates.theory._worst_case.answer import answer_of
 from verify_rates.theory._worst_case.call_assumptions import told_of_calls
 from verify_rates.theory._worst_case.program import program_of
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory._worst_case.result import WorstCase
 from verify_rates.theory._worst_case.solution import solution_of
 from verify_rates.theory._worst_case.symbols import symbols_of
@@ -70,12 +70,12 @@ Gain = Callable[[Sequence[State], PepWorld, Hyper], Form]  # a measure of the st
 class Round:
     """A question about one round, from any state that runs reach."""
 
-    question: Question
+    question: WorstCaseQuestion
     reached: Reach
     ahead: int
 
     @classmethod
-    def of(cls, question: Question, ahead: int | None = None) -> Round:
+    def of(cls, question: WorstCaseQuestion, ahead: int | None = None) -> Round:
         """The round of a checked question.  Its measure and its start do not matter."""
         _check_without_noise(question)
         if question.steps > MAX_ROUND_STEPS:
@@ -167,14 +167,14 @@ def round_of(method: str | Method, hyper: Mapping[str, object], ahead: int | Non
 
 def question_without_noise(
     method: str | Method, hyper: Mapping[str, object], problem: Mapping[str, object]
-) -> Question:
+) -> WorstCaseQuestion:
     """The question of a contraction, a neighbourhood or a rate of order 1/N."""
     for name in sorted(problem.keys() - PROBLEM):
         raise UsageError(f"{name} has no meaning for a rate per round; the problem is given by {', '.join(PROBLEM)}.")
     return round_question(method, hyper, problem)
 
 
-def _check_without_noise(question: Question) -> None:
+def _check_without_noise(question: WorstCaseQuestion) -> None:
     setting = question.setting
     if not setting.minimiser:
         raise Unsupported(

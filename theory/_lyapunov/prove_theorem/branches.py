@@ -23,7 +23,7 @@ from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._lyapunov.rounds.summed_round import two_paths
 from verify_rates.theory._symbolic.interpreters.steps import at_exact
 from verify_rates.theory._symbolic.vectors.algebra import ONE
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 COMPARISONS = ("eq", "ne", "lt", "le", "gt", "ge", "test")  # "test" is a number used as a truth value
 
@@ -47,7 +47,7 @@ def branch_conditions(round: ScriptedRound, variable_count: int) -> list[Scalar]
     return list(dict.fromkeys(may_vanish))
 
 
-def _paths_of_measure(question: Question) -> list[Path]:
+def _paths_of_measure(question: WorstCaseQuestion) -> list[Path]:
     """Return the traces of a user's measure.  The built-in measures compare nothing."""
     measure = get_measure(question.measure)
     if not isinstance(measure, TracedMeasure):

@@ -49,7 +49,7 @@ from verify_rates.theory._lyapunov.prove_theorem.scalars import (
 )
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, Parameter, RateStatement, with_values
 from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 LOW_DEGREE_FIELDS = ("mu", "n")
 MIN_FAST_PROGRESS = Fraction(1, 4)  # 1 - r for the second Lyapunov function's factor r, where all variables are 1
@@ -228,7 +228,7 @@ class Chart:
         }
 
     @cached_property
-    def question(self) -> Question:
+    def question(self) -> WorstCaseQuestion:
         """The method and its class of problems, with functions on the chart in place of their numbers."""
         question = self.statement.question
         step_size = {STEP_SIZE: self.values[STEP_SIZE]} if STEP_SIZE in question.hyper._fields else {}

@@ -22,7 +22,7 @@ import sympy as sp
 from verify_rates.theory._lyapunov.proof.rate_program import Take
 from verify_rates.theory._symbolic.assumptions.letters import Range as Range
 from verify_rates.theory._symbolic.scripts.random_round import Letter
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 STEP_SIZE = "gamma"
 # The constants of the server's compressor: their names in a statement, and their fields in ``Setting.downlink``.
@@ -101,7 +101,7 @@ class RateStatement:
     counts_absent_workers : the proof bounds the variance of a sample by a multiple of 1 - m/n (``sample.py``).
     """
 
-    question: Question
+    question: WorstCaseQuestion
     take: Take
     parameters: tuple[Parameter, ...]
     values: Mapping[str, sp.Expr | tuple[sp.Expr, sp.Expr]]
@@ -130,7 +130,7 @@ class RateStatement:
         return replace(self, limits=tuple(limit / divisor for limit in self.limits))
 
 
-def with_values(question: Question, values: Mapping[str, object]) -> Question:
+def with_values(question: WorstCaseQuestion, values: Mapping[str, object]) -> WorstCaseQuestion:
     """Return the question with these values of hyper-parameters and of the problem's constants."""
     hyper = {name: value for name, value in values.items() if name in question.hyper._fields}
     assumed = {name: value for name, value in values.items() if name not in (*hyper, STEP_SIZE)}

@@ -23,7 +23,7 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError, whole
 from verify_rates.solvers._step_inspection import gossips_before
 from verify_rates.theory._symbolic.vectors.rationals import finite_number
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 with later():
     import scipy.linalg
@@ -70,7 +70,7 @@ def spectrum_of_all(topology: Switching) -> tuple[Fraction, Fraction]:
     return -_upwards(-eigenvalues.min()), _upwards(eigenvalues.max())
 
 
-def consensus_of(topology: Switching, question: Question) -> tuple[Fraction, int]:
+def consensus_of(topology: Switching, question: WorstCaseQuestion) -> tuple[Fraction, int]:
     """p, and the rounds that contract the deviations by ``1 - p``.  A periodic topology takes whole periods."""
     period = 1 if topology.random else len(topology.members)
     late = math.ceil(FIRST_STEPS / question.steps) * question.steps

@@ -26,7 +26,7 @@ from verify_rates.theory._symbolic.scripts.script import (
     Script,
     Word,
 )
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 SMOOTH = ("smooth", "smooth_strongly_convex")
 IN_LETTERS = (Sign, Normalise, Polar, Vote, OnBall, RobustMean, Share)  # the operators of theorems
@@ -81,25 +81,25 @@ class Feature(NamedTuple):
 
     name: str
     refused: Mapping[RateKind, str]
-    in_question: Callable[[Question, str | None], object] = lambda *_: False
+    in_question: Callable[[WorstCaseQuestion, str | None], object] = lambda *_: False
     in_round: Callable[[ScriptsOfRound], object] = lambda _: False
     words: tuple[Word, ...] = ()
 
 
-def _has_changing_coins(question: Question, _: str | None) -> bool:
+def _has_changing_coins(question: WorstCaseQuestion, _: str | None) -> bool:
     setting = question.setting
     changes = setting.consensus or (setting.any_delays and not setting.any_coins)
     return bool(changes) and "chance" in every_word(question.method, question.hyper)
 
 
-def _has_other_sum(question: Question, _: str | None) -> bool:
+def _has_other_sum(question: WorstCaseQuestion, _: str | None) -> bool:
     setting = question.setting
     own, *others = terms_of(setting)
     are_plain = all(one.functions.name == "convex" and not of_each_worker(one.name) for one in others)
     return bool(others) and not (are_plain and own.name == "f" and not has_outside_functions(setting))
 
 
-def _has_own_measure(question: Question, _: str | None) -> bool:
+def _has_own_measure(question: WorstCaseQuestion, _: str | None) -> bool:
     return not (question.measure in QUANTITIES or any(question.measure is MEASURES[name] for name in QUANTITIES))
 
 
@@ -250,7 +250,7 @@ def in_line(graph: Graph, node: int | None) -> str:
     return f" ({line})" if line else in_line(graph, min(users, default=None))
 
 
-def require_covered(kind: RateKind, question: Question, take: str | None = None) -> None:
+def require_covered(kind: RateKind, question: WorstCaseQuestion, take: str | None = None) -> None:
     """Unsupported for a feature of the question that this kind refuses."""
     for feature in FEATURES:
         if kind in feature.refused and feature.in_question(question, take):

@@ -16,7 +16,7 @@ from verify_rates.solvers._step_inspection import every_word
 from verify_rates.theory._lyapunov.rounds.directed_steps import directed_calls
 from verify_rates.theory._symbolic.assumptions.setting import Directed
 from verify_rates.theory._symbolic.scripts.script import Word
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 with later():
     from verify_rates.solvers.topologies import directed_graphs, get_topology
@@ -46,7 +46,7 @@ def directed_topology(problem: Mapping[str, object]) -> directed_graphs.Directed
     return topology
 
 
-def with_graph(question: Question, topology: directed_graphs.Directed) -> Question:
+def with_graph(question: WorstCaseQuestion, topology: directed_graphs.Directed) -> WorstCaseQuestion:
     """A linear rate needs a fade below 1, and a mean does not."""
     setting = question.setting
     words = every_word(question.method, question.hyper)

@@ -41,7 +41,7 @@ from verify_rates.theory._symbolic.scripts.script import (
     means,
 )
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Vec, exact, literal
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 OF_THE_MEAN = ("distance", "function_gap", "grad_norm")  # these measures read the mean model alone
 BEFORE, AFTER = 0, 1  # the push of a step
@@ -203,7 +203,7 @@ def _fields_of_totals(method: Method, graphs: Collection[Graph]) -> dict[str, bo
     return totals
 
 
-def _without_weights(question: Question) -> Method:
+def _without_weights(question: WorstCaseQuestion) -> Method:
     """The method with a mean total in the place of its weights; the method itself if it has none."""
     method = question.method
     graphs = list(clock_of(method.program, at_exact(question.hyper, 0)).graphs.values())
@@ -272,7 +272,7 @@ class _WorldWithMemory:
         return getattr(self.world, word)
 
 
-def _calls(method: Method, question: Question, tau: int) -> dict[tuple[Word, int], bool]:
+def _calls(method: Method, question: WorstCaseQuestion, tau: int) -> dict[tuple[Word, int], bool]:
     """The calls of any step, by the word and its count, each with whether its argument moves along with x_0."""
     hyper = at_exact(question.hyper, 0)
     names = names_of(method, tau)
@@ -294,13 +294,13 @@ def _calls(method: Method, question: Question, tau: int) -> dict[tuple[Word, int
     return calls
 
 
-def directed_calls(question: Question) -> dict[Word, bool]:
+def directed_calls(question: WorstCaseQuestion) -> dict[Word, bool]:
     """The words that the question needs constants for, each with whether some call of it gets a model."""
     calls = _calls(_without_weights(question), question, int(getattr(question.hyper, "tau", 0)))
     return {word: any(is_model for (other, _), is_model in calls.items() if other is word) for word, _ in calls}
 
 
-def on_directed_graph(question: Question, tau: int) -> Method:
+def on_directed_graph(question: WorstCaseQuestion, tau: int) -> Method:
     """The method for proofs.  A queue has tau places."""
     if question.measure == "residual":
         raise Unsupported("a rate of the residual on a directed graph; take the distance, the gap or the gradient")

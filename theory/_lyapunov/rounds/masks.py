@@ -19,7 +19,7 @@ from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.theory._lyapunov.answers import QUANTITIES
 from verify_rates.theory._symbolic.interpreters.steps import at_exact
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Vec, literal
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 CLEAN = Vec(shared=False)
 MOST_STEPS = 20_000  # that are followed
@@ -67,7 +67,7 @@ class _MaskedMeans:
         raise _refusal(f"it does not go with {word!r}")
 
 
-def require_means_cancel(question: Question, moving: Sequence[str] = ()) -> None:
+def require_means_cancel(question: WorstCaseQuestion, moving: Sequence[str] = ()) -> None:
     """Unsupported unless the model, all gradients and the fields of a residual are the same without the masked means.
 
     These pass through a linear system with one state for each field and queued item.  So many rounds show all of it.

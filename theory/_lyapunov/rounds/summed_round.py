@@ -23,7 +23,7 @@ from verify_rates.theory._lyapunov.rounds.local_steps import InTheWay, LocalStep
 from verify_rates.theory._symbolic.interpreters.steps import at_exact
 from verify_rates.theory._symbolic.scripts.script import Script, Word
 from verify_rates.theory._symbolic.vectors.algebra import ONE, Vec
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 LINEAR_WORDS = ("mean", "spread")  # a script has no call for them
 PLACE = "mod(add(t,1),H)"
@@ -55,7 +55,7 @@ def _require_equal_steps(graph: Graph) -> None:
         raise _refusal("a step without the test (t + 1) % H == 0", graph, None)
 
 
-def two_paths(question: Question) -> list[Path]:
+def two_paths(question: WorstCaseQuestion) -> list[Path]:
     """Of a local step and of the last step.  They are the same for every H and in every round."""
     if "H" not in question.hyper._fields:
         raise RateKind.EVERY_H.refusal("a method without an H")
@@ -67,7 +67,7 @@ def two_paths(question: Question) -> list[Path]:
     return paths
 
 
-def summed_question(question: Question, H: int) -> Question:
+def summed_question(question: WorstCaseQuestion, H: int) -> WorstCaseQuestion:
     """A round of H steps counts as one."""
     if H % 1:
         raise RateKind.EVERY_H.refusal(f"H = {float(H):g}", "its lemma needs an integer")
@@ -82,7 +82,7 @@ def _second_word(graph: Graph) -> int | None:
     return next(iter(calls[has_gradient:]), None)
 
 
-def summed_script(question: Question, local: Script, last: Script, start: Sequence[int]) -> Script:
+def summed_script(question: WorstCaseQuestion, local: Script, last: Script, start: Sequence[int]) -> Script:
     """The checker derives the same from the two steps."""
     of_local, of_last = (graph for graph, _ in two_paths(question))
     if [call.word for call in local.calls] not in ([Word.GRAD], [Word.FULL_GRAD]):

@@ -27,13 +27,13 @@ from verify_rates.theory._lyapunov.schedules.steps import Schedules
 from verify_rates.theory._symbolic.scripts.random_round import Letter
 from verify_rates.theory._symbolic.vectors.algebra import ZERO
 from verify_rates.theory._typeset.numbers import rounded
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 POWERS = range(3)  # of 1/k, in the terms of noise and heterogeneity
 
 
 def scheduled_rate(
-    question: Question, schedules: Schedules, hyper: Mapping[str, object], rounds: float | None
+    question: WorstCaseQuestion, schedules: Schedules, hyper: Mapping[str, object], rounds: float | None
 ) -> ScheduledRate:
     """The question has the hyper-parameters of step 0."""
     try:

@@ -36,7 +36,7 @@ from verify_rates.theory._lyapunov.schedules.steps import MAX_STEPS, Schedules, 
 from verify_rates.theory._symbolic.scripts.random_round import NOTHING, RandomRound
 from verify_rates.theory._symbolic.scripts.script import GRADIENTS
 from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO, Coefficients, Vec, echelon
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 MAX_SHIFT = 1e10  # beyond it, a round changes V by less than the search resolves
 (U,) = variables(1)
@@ -128,14 +128,14 @@ def _by_power(direction: Coefficients) -> Iterable[Coefficients]:
     return rows.values()
 
 
-def _require_short_rounds(question: Question, schedules: Schedules) -> None:
+def _require_short_rounds(question: WorstCaseQuestion, schedules: Schedules) -> None:
     if max(question.steps, getattr(question.hyper, "tau", 0)) > MAX_STEPS:
         raise RateKind.SCHEDULE.refusal(f"more than {MAX_STEPS} steps a round, or a longer delay")
     if any(name == "tau" or get_type_hints(question.method.hyper)[name] is int for name in schedules):
         raise RateKind.SCHEDULE.refusal("a schedule of an integer")
 
 
-def scheduled_round(question: Question, schedules: Schedules, shift: Fraction | None = None) -> ScheduledRound:
+def scheduled_round(question: WorstCaseQuestion, schedules: Schedules, shift: Fraction | None = None) -> ScheduledRound:
     """By default the shift is the mean of the poles of the first step that has any, as a is in ``c/(t + a)``."""
     _require_short_rounds(question, schedules)
     require_covered(RateKind.SCHEDULE, question)

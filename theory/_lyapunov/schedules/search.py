@@ -31,7 +31,7 @@ from verify_rates.theory._lyapunov.prove_theorem.scalars import Scalar, to_fmpq,
 from verify_rates.theory._lyapunov.prove_theorem.statement import NoProof
 from verify_rates.theory._lyapunov.schedules.bernstein import ACCURACY, PolynomialProgram
 from verify_rates.theory._lyapunov.schedules.round import ScheduledRound, U, limit
-from verify_rates.theory._lyapunov.schedules.system import Costly, Induction, Plan, ScheduleProgram, level, weight
+from verify_rates.theory._lyapunov.schedules.system import BoundForm, Costly, Induction, ScheduleProgram, level, weight
 from verify_rates.theory._symbolic.scripts.random_round import Letter, Name
 from verify_rates.theory._symbolic.vectors.algebra import ONE, ZERO
 from verify_rates.theory._typeset.numbers import rounded
@@ -152,7 +152,7 @@ class ScheduleSearch:
     def _cost(self, proof: ScheduleProof | None) -> float:
         return math.inf if proof is None else sum(sum(own.values()) for own in self._costs(proof).values())
 
-    def _solved(self, plan: Plan) -> ScheduleProof | None:
+    def _solved(self, plan: BoundForm) -> ScheduleProof | None:
         induction = Induction(self.program, plan)
         last = len(plan.mixtures) - 1
         prices = {level(last, one, j): self._price(one, j) for one, powers in plan.powers.items() for j in powers}
@@ -162,8 +162,8 @@ class ScheduleSearch:
             return ScheduleProof(induction, program, numbers)
         return None
 
-    def _plan(self, decay: Fraction, powers: Sequence[int], costly: Costly) -> Plan:
-        return Plan(decay, {Letter.D: [min(int(decay), MAX_POWER)]} | dict.fromkeys(self.errors, powers), costly)
+    def _plan(self, decay: Fraction, powers: Sequence[int], costly: Costly) -> BoundForm:
+        return BoundForm(decay, {Letter.D: [min(int(decay), MAX_POWER)]} | dict.fromkeys(self.errors, powers), costly)
 
     def _with_falling_noise(self, small_draws: tuple[str, ...] = ()) -> ScheduleProof | None:
         """A faster decay gives a smaller term 1/k, as long as the first rounds can keep up with it."""

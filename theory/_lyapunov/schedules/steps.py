@@ -24,7 +24,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind
 from verify_rates.theory._symbolic.interpreters.steps import at_exact
 from verify_rates.theory._symbolic.vectors.records import Hyper, State
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 with later():
     import sympy as sp
@@ -137,7 +137,7 @@ def _is_whole(number: object) -> bool:
     return isinstance(number, (int, float)) and number % 1 == 0
 
 
-def _obstacle(question: Question, scheduled: Collection[str]) -> str:
+def _obstacle(question: WorstCaseQuestion, scheduled: Collection[str]) -> str:
     """What keeps the first round from standing for all rounds; empty if nothing does."""
     program, first = question.method.program, at_exact(question.hyper, 0)
     for t in range(question.steps):
@@ -151,7 +151,7 @@ def _obstacle(question: Question, scheduled: Collection[str]) -> str:
 class _StepInRound:
     """Step j of the round with this number.  Its tests go as in the first round."""
 
-    question: Question
+    question: WorstCaseQuestion
     schedules: Schedules
     number: Scalar
 
@@ -175,7 +175,7 @@ class _StepInRound:
         return path._replace(numbers=numbers)
 
 
-def in_round(question: Question, schedules: Schedules, number: Scalar) -> Method:
+def in_round(question: WorstCaseQuestion, schedules: Schedules, number: Scalar) -> Method:
     """The method whose first round is the round with this number.  See :func:`require_one_trace`."""
     method = question.method
     return replace(method, step=_StepInRound(question, schedules, number), start=method.start)
@@ -186,7 +186,7 @@ def at_step(schedules: Schedules, t: int) -> dict[str, float]:
     return {name: float(scalar_of(formula, {"t": Fraction(t)})) for name, formula in schedules.items()}
 
 
-def changes_with_time(question: Question, schedules: Schedules) -> bool:
+def changes_with_time(question: WorstCaseQuestion, schedules: Schedules) -> bool:
     """Whether there is a schedule, or the step itself is a rational function of t."""
     if schedules:
         return True
@@ -194,7 +194,7 @@ def changes_with_time(question: Question, schedules: Schedules) -> bool:
     return drifts and question.steps <= MAX_STEPS and not _obstacle(question, ())
 
 
-def require_one_trace(question: Question, schedules: Schedules) -> None:
+def require_one_trace(question: WorstCaseQuestion, schedules: Schedules) -> None:
     """Unsupported unless the graphs of the first round are those of all rounds, and all their numbers exist."""
     program, first = question.method.program, at_exact(question.hyper, 0)
     if op := _obstacle(question, schedules):

@@ -15,8 +15,8 @@ A second function W, with levels of its own, may take V's place above the measur
 
 W then forgets the noise in fields that settle quickly, such as an error memory, and follows V.
 
-A ``Plan`` fixes the factor and the powers of u in the levels.  ``Induction`` poses the inequalities in the order above
-(``_add``), and compares the charges with the levels (``_compare``).
+A ``BoundForm`` fixes the factor and the powers of u in the levels.  ``Induction`` poses the inequalities in the order
+above (``_add``), and compares the charges with the levels (``_compare``).
 """
 
 import enum
@@ -59,7 +59,7 @@ class Costly(enum.Enum):
     ALL = enum.auto()
 
 
-class Plan(NamedTuple):
+class BoundForm(NamedTuple):
     """The form of a bound and of its proof.
 
     Attributes
@@ -107,7 +107,7 @@ class Induction(ParametricProgram):
     The inequalities are *above*, the start of each function, and the descent of each.
     """
 
-    def __init__(self, program: ScheduleProgram, plan: Plan) -> None:
+    def __init__(self, program: ScheduleProgram, plan: BoundForm) -> None:
         super().__init__(program, ProofForm(GRADIENTS_AT_MINIMISER), variable_count=1)
         self.round = cast(ScheduledRound, program.round)
         self.plan = plan

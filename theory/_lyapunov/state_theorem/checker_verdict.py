@@ -23,7 +23,7 @@ from verify_rates.proofs_check._writers.theorems import Data, Measure, Refused, 
 from verify_rates.proofs_check.checker import seal
 from verify_rates.solvers.method import Method
 from verify_rates.theory._lyapunov.prove_theorem.statement import RateStatement, symbol
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 __all__ = [
     "CLAUSES",
@@ -51,7 +51,9 @@ __all__ = [
 ]
 
 
-def checked(certificate: Data, method: str | Method | None, measure: Measure | None) -> tuple[Accepted, Question]:
+def checked(
+    certificate: Data, method: str | Method | None, measure: Measure | None
+) -> tuple[Accepted, WorstCaseQuestion]:
     """What is proved, and the method at one point of the region.  Refused unless it is proved of that method."""
     said = accepted(certificate)
     if not said.in_letters:
@@ -61,7 +63,7 @@ def checked(certificate: Data, method: str | Method | None, measure: Measure | N
     return _with_later_switches(said, statement.question), statement.question
 
 
-def _with_later_switches(said: Accepted, question: Question) -> Accepted:
+def _with_later_switches(said: Accepted, question: WorstCaseQuestion) -> Accepted:
     """A certificate from before a method got a switch is about its default alone, at which it was traced again."""
     missing = {name: str(getattr(question.hyper, name)) for name in question.hyper._fields if name not in said.hyper}
     return said._replace(hyper={**said.hyper, **missing})
@@ -69,7 +71,7 @@ def _with_later_switches(said: Accepted, question: Question) -> Accepted:
 
 def checked_lemmas(
     certificate: Data, method: Method | None, measure: Measure | None
-) -> tuple[Accepted, Question, Data]:
+) -> tuple[Accepted, WorstCaseQuestion, Data]:
     """The same for lemmas, with the fields of their method.  A first theorem must have been accepted already."""
     is_alone = "pieces" not in certificate
     said, subject = (accepted if is_alone else accepted_lemmas)(certificate), subject_of_lemmas(certificate)
@@ -80,7 +82,7 @@ def checked_lemmas(
     return _with_later_switches(said, statement.question)._replace(every_H=every_H), statement.question, subject
 
 
-def conjectured(statement: RateStatement) -> tuple[Accepted, Question]:
+def conjectured(statement: RateStatement) -> tuple[Accepted, WorstCaseQuestion]:
     """The same without a proof, and with 1 for each unknown constant.  Unsupported if no certificate could state it."""
     fields = stated(statement.with_constants(dict.fromkeys(statement.constants, Fraction(1))))
     try:

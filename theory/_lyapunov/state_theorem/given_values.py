@@ -14,7 +14,7 @@ import sympy as sp
 from verify_rates.theory._lyapunov.prove_theorem.statement import STEP_SIZE, substituted
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 from verify_rates.theory._symbolic.assumptions.table import CONSTANTS
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 FEWEST_WORKERS = 2  # of a question about any number of them
 RTOL = 1e-9  # of a value that is given as a decimal, and that a theorem has as a fraction
@@ -27,7 +27,7 @@ class _NoValue(Exception):
 class _AtValues:
     """A theorem with the question's number for each of its letters."""
 
-    def __init__(self, theorem: Wording, question: Question) -> None:
+    def __init__(self, theorem: Wording, question: WorstCaseQuestion) -> None:
         self.theorem = theorem
         pairs = _given_numbers(theorem, question)
         self.values = {"L": float(question.setting.L), "D": 1.0, "F0": 1.0}
@@ -61,7 +61,7 @@ class _AtValues:
         return float(value)
 
 
-def _given_numbers(theorem: Wording, question: Question) -> list[tuple[sp.Expr, float]]:
+def _given_numbers(theorem: Wording, question: WorstCaseQuestion) -> list[tuple[sp.Expr, float]]:
     """Pair the theorem's formula for each hyper-parameter and constant with the question's number."""
     setting, hyper = question.setting, question.hyper._asdict()
     pairs = [(formula, hyper[name]) for name, formula in theorem.hyper.items() if name in hyper]
@@ -77,7 +77,7 @@ def _given_numbers(theorem: Wording, question: Question) -> list[tuple[sp.Expr, 
     return [(sp.sympify(formula), float(number)) for formula, number in pairs if number is not None]
 
 
-def leads(theorem: Wording, other: Wording, question: Question, *, otherwise: bool) -> bool:
+def leads(theorem: Wording, other: Wording, question: WorstCaseQuestion, *, otherwise: bool) -> bool:
     """Whether the theorem beats the other one at the question's values.  ``otherwise`` decides if these do not."""
     try:
         pair = _AtValues(theorem, question), _AtValues(other, question)

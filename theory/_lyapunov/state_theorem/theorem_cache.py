@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from verify_rates._support.lazy_imports import later
 from verify_rates.solvers._kernels.cache_keys import values_key
 from verify_rates.theory._lyapunov.rounds.round_question import statement_of
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 with later():
     from verify_rates.solvers._caching import code_digests, result_cache
@@ -40,7 +40,7 @@ class Shelf:
         return self.store.get([self.key, certificate, name], write)
 
 
-def shelf_of(question: Question, take: str, *options: object) -> Shelf | None:
+def shelf_of(question: WorstCaseQuestion, take: str, *options: object) -> Shelf | None:
     """None if the environment says that nothing is to be kept.  ``options`` are all else that steers the search."""
     if os.environ.get(VARIABLE) == "0":
         return None

@@ -30,7 +30,7 @@ from verify_rates.theory._symbolic.assumptions.letters import Letters
 from verify_rates.theory._symbolic.assumptions.open_setting import by_arguments, with_letters
 from verify_rates.theory._symbolic.assumptions.record import Key
 from verify_rates.theory._symbolic.assumptions.statement import Statement
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 UNKNOWN_CONSTANTS = "c is some small number and C some large one; neither depends on a parameter"
 INDICES = ("j", "t", "eps")
@@ -47,7 +47,7 @@ class Wording:
     """
 
     said: Accepted = field(repr=False)
-    question: Question = field(repr=False)
+    question: WorstCaseQuestion = field(repr=False)
     certificate: Data | None = field(default=None, repr=False)
 
     @cached_property

@@ -13,7 +13,7 @@ from scipy.linalg import block_diag, null_space
 
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._sampling import samples_means
-from verify_rates.theory._quadratic.lower_bounds.question import Question, Stretch
+from verify_rates.theory._quadratic.lower_bounds.question import LowerBoundQuestion, Stretch
 from verify_rates.theory._quadratic.parabolas import Parabolas, Run
 from verify_rates.theory._quadratic.recursion import Recursion, doubled
 from verify_rates.theory._quadratic.two_group_moments import HalvesMoments, _Halves
@@ -26,7 +26,7 @@ ZERO = 1e-10  # among numbers near 1, what is smaller is a rounding error
 class Coins:
     """A method with coins, on parabolas.  The compressor sends a message with the probability delta."""
 
-    def __init__(self, question: Question) -> None:
+    def __init__(self, question: LowerBoundQuestion) -> None:
         self.question = question
         method, hyper, family, sampled = question.method, question.hyper, question.family, question.sampled
         recursion = Recursion(method, hyper)

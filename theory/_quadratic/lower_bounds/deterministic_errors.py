@@ -20,7 +20,7 @@ from verify_rates.errors import Unsupported
 from verify_rates.solvers._tracing.graph import State
 from verify_rates.theory._quadratic.forms import OFFSET, Form, MeasureWorld
 from verify_rates.theory._quadratic.lower_bounds.family import Shape
-from verify_rates.theory._quadratic.lower_bounds.question import OCTAVES, Question, Stretch
+from verify_rates.theory._quadratic.lower_bounds.question import OCTAVES, LowerBoundQuestion, Stretch
 from verify_rates.theory._quadratic.recursion import Recursion, doubled
 from verify_rates.theory._quadratic.spans import Times
 
@@ -30,7 +30,7 @@ DEVIATION = "deviation of "  # begins the name of a coordinate
 class _World(MeasureWorld):
     """One step on all shapes.  A coefficient has a row for each shape, and may have a column for each step size."""
 
-    def __init__(self, question: Question, shapes: list[Shape], is_odd: bool = False) -> None:
+    def __init__(self, question: LowerBoundQuestion, shapes: list[Shape], is_odd: bool = False) -> None:
         m, b, h = np.array([shape[:3] for shape in shapes]).T[..., None]
         super().__init__(lam=m, mixing=question.mixing)
         self.name, self.delta = question.method.name, question.family.delta
@@ -84,7 +84,7 @@ class _Step(NamedTuple):
 class Linear:
     """A method without coins, on the shapes of the family."""
 
-    def __init__(self, question: Question) -> None:
+    def __init__(self, question: LowerBoundQuestion) -> None:
         self.question = question
         self.recursion = Recursion(question.method, question.hyper)
         self.names = (OFFSET, *self.recursion.coordinates, *(DEVIATION + name for name in self.recursion.deviations))

@@ -26,7 +26,7 @@ Stretch = tuple[np.ndarray, ...]  # some steps, as arrays (shapes, step sizes, r
 
 
 @dataclass(frozen=True)
-class Question:
+class LowerBoundQuestion:
     """A method on the family, and what is measured.
 
     Attributes

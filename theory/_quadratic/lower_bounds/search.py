@@ -28,7 +28,7 @@ from verify_rates.solvers.topologies.switching import Switching
 from verify_rates.theory._quadratic.lower_bounds.coins import Coins
 from verify_rates.theory._quadratic.lower_bounds.deterministic_errors import Linear
 from verify_rates.theory._quadratic.lower_bounds.family import Family
-from verify_rates.theory._quadratic.lower_bounds.question import OCTAVES, Question, Runs, Stretch
+from verify_rates.theory._quadratic.lower_bounds.question import OCTAVES, LowerBoundQuestion, Runs, Stretch
 from verify_rates.theory._quadratic.two_group_moments import _shake
 from verify_rates.theory._timeline.arguments import TopologySpec
 from verify_rates.theory._timeline.tasks.periods import constants as steady
@@ -107,7 +107,7 @@ class Forced:
         words = set(words_used(method, numbers))
         family = Family(constants, float(delta) if delta and "compress" in words else 1.0)
         is_sampled = sampled is not None and sample_size(sampled, family.n) < family.n
-        question = Question(
+        question = LowerBoundQuestion(
             method=method,
             hyper=numbers,
             period=period_steps(method, numbers),

@@ -40,7 +40,7 @@ SLOTS = 3  # of a vector in the state: when it is ready, and when its mean and i
 Moment = frozenset[int]  # all the tasks of this step that it follows, and as ~k the slots of the state
 
 
-class Task(NamedTuple):
+class GatedTask(NamedTuple):
     """A gradient, a compression or a call that sends.  It is made if one of the gates in ``live`` holds."""
 
     word: str
@@ -56,7 +56,7 @@ class Entry(NamedTuple):
 
     notes: list[int]  # the node of each
     sample: int | None  # the note that says who is drawn
-    tasks: list[Task]
+    tasks: list[GatedTask]
     kept: list[Moment]
 
 
@@ -67,7 +67,7 @@ class _Reading(EventWorld):
     measures_messages: bool = False
     coins_left: list[bool] = field(default_factory=list)
     flags: list[Value | None] = field(default_factory=list)  # of each note so far; None for a coin or a length
-    tasks: list[Task] = field(default_factory=list)
+    tasks: list[GatedTask] = field(default_factory=list)
     loads: dict[Gate, Load] = field(default_factory=dict)  # of the next task
 
     def join(self, moments: Iterable[Moment]) -> Moment:
@@ -75,7 +75,9 @@ class _Reading(EventWorld):
 
     def queue(self, work: Work, ready: Moment) -> Moment:
         self.tasks.append(
-            Task(work.word, ready, self.loads or ({frozenset(): work.load} if work.load else {}), float(work.copies))
+            GatedTask(
+                work.word, ready, self.loads or ({frozenset(): work.load} if work.load else {}), float(work.copies)
+            )
         )
         self.loads = {}
         return ready | {len(self.tasks) - 1}

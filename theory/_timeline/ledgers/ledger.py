@@ -20,7 +20,7 @@ from verify_rates.solvers._tracing.time_dependence import clock_of
 from verify_rates.solvers._words.interpreter import Forwarding
 from verify_rates.solvers.compressors.base import FLOAT_BITS
 from verify_rates.solvers.method import Method
-from verify_rates.theory._timeline.ledgers.flags import Entry, Reader, Task, amount_of, any_holds
+from verify_rates.theory._timeline.ledgers.flags import Entry, GatedTask, Reader, amount_of, any_holds
 from verify_rates.theory._timeline.tasks.gates import noted
 from verify_rates.theory._timeline.tasks.message_sizes import Load
 from verify_rates.theory._timeline.traffic import message_of
@@ -107,7 +107,7 @@ def _rows(seed: tuple[int, int], entries: list[Entry], taken: np.ndarray, notes:
     return Rows(seed, taken, ends + 1, workers, [use._replace(made=use.made * workers[use.rounds]) for use in uses])
 
 
-def _sent(task: Task, notes: np.ndarray, made: np.ndarray, drawn: np.ndarray) -> dict[Load, np.ndarray]:
+def _sent(task: GatedTask, notes: np.ndarray, made: np.ndarray, drawn: np.ndarray) -> dict[Load, np.ndarray]:
     sent: dict[Load, np.ndarray] = {}
     free = made
     for gate, load in sorted(task.loads.items(), key=lambda pair: not _is_whole(pair[1])):

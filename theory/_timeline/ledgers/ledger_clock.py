@@ -17,7 +17,7 @@ from verify_rates.theory._timeline.ledgers.flags import Entry
 from verify_rates.theory._timeline.ledgers.ledger import FLAG, Ledger, Rows, Sizes, Use
 from verify_rates.theory._timeline.participation.rounds import Rounds
 from verify_rates.theory._timeline.participation.table import TIMES, Reply, _samples_of
-from verify_rates.theory._timeline.question import Question
+from verify_rates.theory._timeline.question import TimeQuestion
 from verify_rates.theory._timeline.random_pace import RandomTimes, _is_per_round
 from verify_rates.theory._timeline.tasks.cycles import compiled
 
@@ -30,7 +30,7 @@ class LedgerClock:
     """A ledger on a network.  The ``question`` is about its step at full cost, and the runs have followed ``table``."""
 
     ledger: Ledger
-    question: Question
+    question: TimeQuestion
     times: RandomTimes
     table: Rounds | None = None
 

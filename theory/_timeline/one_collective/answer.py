@@ -17,7 +17,7 @@ from verify_rates.theory._notation.units import size_bytes, with_prefix
 from verify_rates.theory._timeline.arguments import Amount, LinkValue, Size, TopologySpec
 from verify_rates.theory._timeline.collectives.algorithms import OPERATIONS, transfers
 from verify_rates.theory._timeline.exchange import spelled, taken_by, workers_of
-from verify_rates.theory._timeline.one_collective.question import Question, question
+from verify_rates.theory._timeline.one_collective.question import CollectiveQuestion, question
 from verify_rates.theory._timeline.tasks.simulate import Event
 from verify_rates.theory._timeline.tasks.transfers import RULES, Sent, critical, latency_on
 
@@ -71,7 +71,7 @@ class CollectiveTime(Told):
     inputs: dict[str, object]
     notes: tuple[str, ...]
     events: tuple[Sent, ...] = field(repr=False)
-    question: Question = field(repr=False)
+    question: CollectiveQuestion = field(repr=False)
 
     @property
     def latency_share(self) -> float:

@@ -1,8 +1,8 @@
 """The checked arguments of a collective, such as an all-reduce, the times of its transfers, and its closed form.
 
 ``question`` converts the arguments to SI units, and gives each point-to-point transfer its seconds on the link (``tx``)
-and its latency (``late``).  ``Question.play`` simulates them.  ``Question.closed_form`` gives the total time in the
-latency and in ``T_tx = size/bandwidth``, if all links and all messages are alike.
+and its latency (``late``).  ``CollectiveQuestion.play`` simulates them.  ``CollectiveQuestion.closed_form`` gives the
+total time in the latency and in ``T_tx = size/bandwidth``, if all links and all messages are alike.
 """
 
 from collections.abc import Sequence
@@ -37,7 +37,7 @@ with later():
     from verify_rates.solvers.topologies import get_topology
 
 
-class Question(NamedTuple):
+class CollectiveQuestion(NamedTuple):
     """The checked arguments, in SI units."""
 
     algorithm: Algorithm
@@ -95,7 +95,7 @@ def question(
     bandwidth: LinkValue,
     link: str,
     **given: Any,
-) -> Question:
+) -> CollectiveQuestion:
     """Check and convert the arguments of :func:`verify_rates.collective`.  Bad input raises UsageError."""
     found, written = spelled(kind)
     for key in written:
@@ -127,7 +127,7 @@ def question(
     }
     if local:
         inputs |= {"local_latency": local.latency, "local_bandwidth": local.bandwidth}
-    return Question(
+    return CollectiveQuestion(
         found, n, options, link, nbytes, total, sizes, tx, late, tables, inputs, _notes(found, n, options, link)
     )
 

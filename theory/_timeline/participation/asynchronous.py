@@ -22,7 +22,7 @@ from verify_rates.solvers.method import Method
 from verify_rates.theory._timeline.participation.rounds import Rounds
 from verify_rates.theory._timeline.participation.rule import Rule
 from verify_rates.theory._timeline.participation.table import Reply, Server, Update
-from verify_rates.theory._timeline.question import Question, asked
+from verify_rates.theory._timeline.question import TimeQuestion, asked
 from verify_rates.theory._timeline.random_pace import RandomTimes
 from verify_rates.theory._timeline.tasks import events
 from verify_rates.theory._timeline.tasks.events import EventWorld, Value, Workers
@@ -180,14 +180,14 @@ def roughly_asynchronous(
 
 
 def _rounds(
-    question: Question, work: Work, times: RandomTimes, rule: Rule, replies: tuple[Reply, ...], transfer: float
+    question: TimeQuestion, work: Work, times: RandomTimes, rule: Rule, replies: tuple[Reply, ...], transfer: float
 ) -> Rounds:
     update = Update(work.gradients, work.compressions * float(question.costs.encode), transfer)
     server = Server(rule, times, update, replies, keeps_late_work=True, tau=question.hyper.tau)
     return Rounds(server, work.steps, is_asynchronous=True)
 
 
-def _average(question: Question, load: Load, senders: int, n: int) -> Cost:
+def _average(question: TimeQuestion, load: Load, senders: int, n: int) -> Cost:
     """A worker must download all that it has missed since its last read.  On average, these are n - 1 updates."""
     method, costs = question.method, question.costs
     if costs.links or question.workers.parts:

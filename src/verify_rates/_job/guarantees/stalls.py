@@ -25,7 +25,7 @@ from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.compressors._two_way import TwoWay
 from verify_rates.solvers.compressors.common import TopK
 from verify_rates.solvers.methods._remarks import stall_of
-from verify_rates.solvers.methods._stalls import Stall, Task
+from verify_rates.solvers.methods._stalls import Stall, StallClass
 
 with later():
     from verify_rates.checks.reports import _stall_witness
@@ -52,7 +52,7 @@ def find_stall(history: History) -> ShownStall | None:
     return None
 
 
-def _task_of(setup: Setup) -> Task:
+def _task_of(setup: Setup) -> StallClass:
     """The problem will keep the compressor and the graph themselves, so they need no class."""
     of_run = class_of(replace(setup, compressor=None, topology=None), noise_may_grow=True)
     given, problem = of_run.arguments, setup.problem
@@ -63,7 +63,7 @@ def _task_of(setup: Setup) -> Task:
         raise Unmet("the run begins at the minimiser")
     zeta2_star = given.get("zeta2_star", 0.0)
     limits = cast(float, given["L"]), given["mu"], math.inf if zeta2_star is None else zeta2_star, of_run.start, gap
-    return Task(problem.n, problem.d, *limits, not setup.x0.any(), _name_compressor(setup), _name_topology(setup))
+    return StallClass(problem.n, problem.d, *limits, not setup.x0.any(), _name_compressor(setup), _name_topology(setup))
 
 
 def _name_compressor(setup: Setup) -> str:
@@ -82,7 +82,7 @@ def _name_topology(setup: Setup) -> str:
     return "ring" if np.allclose(setup.topology.members[0], ring, rtol=0, atol=np.finfo(float).eps) else ""
 
 
-def _show(stall: Stall, task: Task, history: History) -> ShownStall | None:
+def _show(stall: Stall, task: StallClass, history: History) -> ShownStall | None:
     setup, target = setup_of(history).as_it_ran(), share_of(history) * task.gap
     period, affordable = steps_per_round(setup), _stall_witness.most_steps(task.n, task.d)
     shown = stall.shown_at or range(1 + max(min(STEPS, affordable), FEWEST_ROUNDS * period))

@@ -26,7 +26,7 @@ from verify_rates.theory._planning.next_step import next_step
 from verify_rates.theory._planning.outlook import outlook
 from verify_rates.theory._planning.problems import require_plannable
 from verify_rates.theory._planning.ranges import listed_values
-from verify_rates.theory._planning.step_times import Network
+from verify_rates.theory._planning.step_times import Hardware
 from verify_rates.theory._planning.utilisation import Utilisation, utilisation
 from verify_rates.theory._timeline.arguments import LinkValue, Size
 from verify_rates.theory._timeline.places import count_workers, links_at
@@ -126,7 +126,7 @@ def decide(
 @one_thread()
 def _run_races(
     make_problem: Callable[[], Oracle],
-    network: Network,
+    network: Hardware,
     B: int,
     target: float,
     list_ways: Callable[[], dict[str, race.Way]],
@@ -223,7 +223,7 @@ def _network(
     n: int,
     collective: str,
     places: Links | None,
-) -> tuple[Network, list[str]]:
+) -> tuple[Hardware, list[str]]:
     """The network, and notes on how it was read."""
     link = {name: value for name, value in (("latency", latency), ("bandwidth", bandwidth)) if value is not None}
     notes = []
@@ -236,10 +236,10 @@ def _network(
         raise UsageError(f"give the {name}, or places that have it.")
     if at_own_size(link["latency"], link["bandwidth"], lambda: units.size_bytes(size)):
         notes.append(BY_ROWS)
-    return Network(units.seconds(compute, "compute"), link["latency"], link["bandwidth"], size, n, collective), notes
+    return Hardware(units.seconds(compute, "compute"), link["latency"], link["bandwidth"], size, n, collective), notes
 
 
-def _inputs(problem: Oracle, given: str | Oracle, network: Network, places: Sequence[str]) -> dict[str, object]:
+def _inputs(problem: Oracle, given: str | Oracle, network: Hardware, places: Sequence[str]) -> dict[str, object]:
     constants, (latency, bandwidth) = problem.constants, network.slowest_link
     inputs: dict[str, object] = {
         "compute": network.compute,

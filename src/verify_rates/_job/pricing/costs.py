@@ -38,7 +38,7 @@ from verify_rates.solvers._sampling import own_coin
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
 from verify_rates.theory._notation import units
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._timeline.arguments import Amount
 from verify_rates.theory._timeline.encoding import in_buckets
 from verify_rates.theory._timeline.question import asked
@@ -86,21 +86,21 @@ class Costs:
     refusal : the first error that the time line has raised, for the case that it refuses every choice.
     """
 
-    def __init__(self, method: Method, network: Network, complete: Callable[[Choice], Settings]) -> None:
+    def __init__(self, method: Method, network: StepPricer, complete: Callable[[Choice], Settings]) -> None:
         self._method = method
         # Low-rank messages keep the share that they have in the runs, unless the user has given the shapes.
         self._base_network = network.replace(shapes=network.given.get("shapes", ()))
         self._complete = cache(complete)
         self.measured_deltas: dict[Choice, float] = {}
         self.refusal: UsageError | None = None
-        self._networks: dict[Link, Network] = {}
+        self._networks: dict[Link, StepPricer] = {}
         self._step_seconds: dict[tuple[Link, Choice], float] = {}
         self._bits: dict[Choice, tuple[float, float]] = {}
         self._warm_ups: dict[Hyper, WarmUp] = {}
         self._works: dict[Choice, StepWork | None] = {}
         self._early_seconds_by_step: dict[tuple[Link, Choice], np.ndarray] = {}
 
-    def network(self, link: Link, batches: int = 1) -> Network:
+    def network(self, link: Link, batches: int = 1) -> StepPricer:
         """Return the network at this latency and bandwidth.  A table of either one stays."""
         if link not in self._networks:
             base = self._base_network

@@ -188,9 +188,9 @@ class Network:
         """Return those of a time line on this link, at the mean compute times."""
         return {**self.exchange, "compute": self.speeds.mean, "latency": latency, "bandwidth": bandwidth, **self.tables}
 
-    def prices(self, arguments: Mapping[str, Any], batches: float) -> step_price.Network:
+    def prices(self, arguments: Mapping[str, Any], batches: float) -> step_price.StepPricer:
         """Return what times the steps whose gradients take so many batches."""
-        prices = step_price.Network(**{**arguments, "compute": self.speeds.mean})
+        prices = step_price.StepPricer(**{**arguments, "compute": self.speeds.mean})
         if self.speeds.random:
             prices = prices.with_random_times(self.speeds.random, self.speeds.bandwidths)
         return prices.with_batches(batches)

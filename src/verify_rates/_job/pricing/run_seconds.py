@@ -252,7 +252,7 @@ class RunClock:
         return cls(setup, {"size": units.FLOAT_BYTES * setup.problem.d}, gives_seconds=False)
 
     @cached_property
-    def _network(self) -> step_price.Network:
+    def _network(self) -> step_price.StepPricer:
         return self._read.prices(self._given | {"steps": None}, self._batches)
 
     @cached_property

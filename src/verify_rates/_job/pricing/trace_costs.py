@@ -8,8 +8,8 @@ bursts.  So that one link has one price, the tasks are also played on a link tha
 on the trace when it has got as far as it gets on that link within its steady price.
 
 A ``Link`` has the mean bandwidth and the latency to which the trace is scaled, and a ``Choice`` the method's tuned
-settings.  The time line breaks its steps into tasks, each a computation or a transfer.  A ``Question`` holds these with
-their sizes, and a ``Program`` is the list of tasks that is played along the trace.
+settings.  The time line breaks its steps into tasks, each a computation or a transfer.  A ``TimeQuestion`` holds these
+with their sizes, and a ``Program`` is the list of tasks that is played along the trace.
 """
 
 import math
@@ -27,9 +27,9 @@ from verify_rates.solvers._step_inspection import every_word
 from verify_rates.solvers._tracing.graph import Hyper
 from verify_rates.solvers.method import Method
 from verify_rates.theory._measurements.traces import Trace
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._timeline.networks import seconds_along
-from verify_rates.theory._timeline.question import Question, asked
+from verify_rates.theory._timeline.question import TimeQuestion, asked
 from verify_rates.theory._timeline.tasks.on_trace import Program, first_steps
 from verify_rates.theory._timeline.tasks.periods import period_steps
 
@@ -46,13 +46,13 @@ class TraceCosts(Costs):
     """
 
     def __init__(
-        self, method: Method, network: Network, complete: Callable[[Choice], Settings], recording: Recording
+        self, method: Method, network: StepPricer, complete: Callable[[Choice], Settings], recording: Recording
     ) -> None:
         super().__init__(method, network, complete)
         self._recording = recording
         self._mean_seconds: dict[tuple[Link, Choice], np.ndarray] = {}
         self._steady_seconds: dict[tuple[Link, Choice], np.ndarray] = {}
-        self._questions: dict[tuple[Link, Choice], Question] = {}
+        self._questions: dict[tuple[Link, Choice], TimeQuestion] = {}
         self._programs: dict[tuple[Hyper, Fraction | int, str], Program] = {}
         self._rounds_differ: dict[Hyper, bool] = {}
 
@@ -110,7 +110,7 @@ class TraceCosts(Costs):
         trace = self._recording.scaled_to(link)
         return (seconds_along(program, question.costs, trace, start, steps) for start in self._recording.starts)
 
-    def time_line(self, link: Link, choice: Choice) -> Question:
+    def time_line(self, link: Link, choice: Choice) -> TimeQuestion:
         """Return the input of the time line for this choice, in which every transfer is a task."""
         if (link, choice) not in self._questions:
             steady = self._without_warm_up(choice)
@@ -120,7 +120,7 @@ class TraceCosts(Costs):
             self._questions[link, choice] = question.with_fixed_group().by_transfers()
         return self._questions[link, choice]
 
-    def _task_list(self, question: Question, choice: Choice, steps: int) -> Program:
+    def _task_list(self, question: TimeQuestion, choice: Choice, steps: int) -> Program:
         """Return the tasks to simulate: one period if the rounds repeat, and else those of all the steps."""
         hyper = self._hyper(choice)
         key = hyper, question.method._pass_batches, repr(question.workers)

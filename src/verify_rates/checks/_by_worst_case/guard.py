@@ -26,7 +26,7 @@ from verify_rates.solvers.measures import get_measure
 from verify_rates.solvers.method import Method, at
 from verify_rates.solvers.words import Kind
 from verify_rates.theory._symbolic.interpreters.initial_conditions import Fall
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 from verify_rates.theory.claims import Claim, Point
 
 MAX_FUTURES = 64  # ways in which the coins of one member may fall
@@ -46,12 +46,12 @@ class Run(NamedTuple):
     states: list[Fields]
 
 
-def guarded(check: Check, question: Question, hyper: Point) -> Check:
+def guarded(check: Check, question: WorstCaseQuestion, hyper: Point) -> Check:
     """The check of a worst case, disputed if a run passes its upper bound."""
     return _compared(check, partial(_reached, question, question.method.hypers(**hyper)), "reaches")
 
 
-def guarded_contraction(check: Check, question: Question, hyper: Point, V: Measure, skipped: int) -> Check:
+def guarded_contraction(check: Check, question: WorstCaseQuestion, hyper: Point, V: Measure, skipped: int) -> Check:
     """The check of a contraction, disputed if V falls more slowly in a round after the first ``skipped`` ones."""
     return _compared(check, partial(_factor, question, question.method.hypers(**hyper), V, skipped), "has the factor")
 
@@ -124,7 +124,7 @@ def _first_state(method: Method, hyper: Fields, world: Member) -> Fields:
     return method.initial(world, world.x0, zeros)
 
 
-def _futures(question: Question, hyper: Fields, shape: Shape, size: float, steps: int) -> list[Run]:
+def _futures(question: WorstCaseQuestion, hyper: Fields, shape: Shape, size: float, steps: int) -> list[Run]:
     """One run for each way in which the coins may fall.  Every step gets arrays of its own."""
     if question.setting.sampled:
         raise Unsupported("a run on a member of the class with sampled workers")
@@ -150,7 +150,7 @@ def _as_written(measure: str | Measure) -> Measure:
     return get_measure(measure) if isinstance(measure, str) else measure
 
 
-def _conditions(question: Question, hyper: Fields, run: Run) -> Iterator[tuple[float, bool]]:
+def _conditions(question: WorstCaseQuestion, hyper: Fields, run: Run) -> Iterator[tuple[float, bool]]:
     """Each initial measure over its limit, and whether it has to equal that limit."""
     initial = question.initial
     conditions: list[Condition] = initial if isinstance(initial, list) else [(initial, question.initial_value)]
@@ -167,7 +167,7 @@ def _initial_value(measure: str | Measure | Fall, hyper: Fields, run: Run) -> fl
     return falling(run.states[0], run.world, hyper) - falling(run.states[-1], run.world, hyper)
 
 
-def _measured(question: Question, hyper: Fields, run: Run) -> list[float]:
+def _measured(question: WorstCaseQuestion, hyper: Fields, run: Run) -> list[float]:
     """The candidates for the observed value: one, or for the best step one for each step."""
     world, states = run
     measure = _as_written(question.measure)
@@ -186,7 +186,7 @@ def _expected(futures: Sequence[Run], values: Callable[[Run], Sequence[float]]) 
     return np.sum([run.world.probability * np.array(values(run), float) for run in futures], axis=0)
 
 
-def _reached(question: Question, hyper: Fields, shape: Shape) -> float:
+def _reached(question: WorstCaseQuestion, hyper: Fields, shape: Shape) -> float:
     """The measure on a member whose start is as large as the conditions allow, less its rounding."""
     of_size_one = _futures(question, hyper, shape, 1.0, question.steps)[0]
     filled = max(share for share, _ in _conditions(question, hyper, of_size_one))
@@ -204,7 +204,7 @@ def _reached(question: Question, hyper: Fields, shape: Shape) -> float:
     return value - CANCELLED * max(size**2, squared_gradient)
 
 
-def _factor(question: Question, hyper: Fields, V: Measure, skipped: int, shape: Shape) -> float:
+def _factor(question: WorstCaseQuestion, hyper: Fields, V: Measure, skipped: int, shape: Shape) -> float:
     """The largest factor by which the expectation of V changes in one round, less its rounding."""
     times = [question.steps * rounds for rounds in range(skipped, skipped + ROUNDS + 1)]
     futures = _futures(question, hyper, shape, 1.0, times[-1])

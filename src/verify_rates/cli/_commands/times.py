@@ -47,7 +47,7 @@ with later():
     from verify_rates.theory._timeline.networks import run_along
     from verify_rates.theory._timeline.one_collective import answer as collectives
     from verify_rates.theory._timeline.participation.line import SimulatedRounds
-    from verify_rates.theory._timeline.question import Question, asked
+    from verify_rates.theory._timeline.question import TimeQuestion, asked
     from verify_rates.theory._timeline.stragglers import stragglers, varies
     from verify_rates.theory._timeline.traffic import traffic as count_traffic
 
@@ -294,7 +294,7 @@ def _time(method: str, pairs: Sequence[str], shown: _Shown, given: dict[str, Any
     return shown.print(found, *filter(None, [more]), *charged)
 
 
-def _question(method: Method, hyper: Mapping[str, object], given: Mapping[str, Any]) -> Question:
+def _question(method: Method, hyper: Mapping[str, object], given: Mapping[str, Any]) -> TimeQuestion:
     """The question without its times and rates.  What is sent does not depend on them."""
     sent: dict[str, Any] = {"latency": 0, "bandwidth": 1} | {
         k: v for k, v in given.items() if k not in ("steps", "link")

@@ -16,7 +16,7 @@ with later():
     from verify_rates.theory._lyapunov.rate_result import Rate
     from verify_rates.theory._lyapunov.state_theorem.answer import RateFormula
     from verify_rates.theory._time_complexity.answer import InSeconds
-    from verify_rates.theory._time_complexity.step_price import Network
+    from verify_rates.theory._time_complexity.step_price import StepPricer
 
 on_a_network = together(
     click.option("--compute", type=Measured("slowest"), help="Time of one gradient, as 10ms."),
@@ -40,7 +40,7 @@ def network_taken_from(options: dict[str, Any], has_formula: bool) -> dict[str, 
         given |= network(measured, None, latency=given["latency"], bandwidth=given["bandwidth"])
     if not isinstance(options["n"], int):
         raise UsageError("a network needs a number of --workers.")
-    return Network(**given, n=options["n"], sampled=options["sampled"]).given
+    return StepPricer(**given, n=options["n"], sampled=options["sampled"]).given
 
 
 def in_seconds(formula: RateFormula, answer: Rate, given: Mapping[str, Any]) -> InSeconds:

@@ -37,7 +37,7 @@ from verify_rates.theory._lyapunov.state_theorem.monomials import ONE, Monomial,
 from verify_rates.theory._lyapunov.state_theorem.theorem import Theorem, theorem_of
 from verify_rates.theory._lyapunov.state_theorem.wording import Wording
 from verify_rates.theory._symbolic.assumptions.table import GROWTHS
-from verify_rates.theory._worst_case.question import Question
+from verify_rates.theory._worst_case.question import WorstCaseQuestion
 
 LINES_FOR_HALF = 2  # that a proof may be longer, if it halves the largest constant
 WEIGHT_OF_LIMIT = 1.5  # with 1, SGD would give up half of its step 1/L for two thirds of its constants
@@ -270,7 +270,7 @@ def _best_draft(fields: Statement, first: Wording | None = None) -> Draft:
     return min([best, *best.reweighed()], key=lambda draft: (by_orders(draft), _log_of_constants(bound_in(draft))))
 
 
-def by_lemmas_alone(fields: Statement, question: Question) -> TheoremOfLemmas:
+def by_lemmas_alone(fields: Statement, question: WorstCaseQuestion) -> TheoremOfLemmas:
     """The theorem for a statement without a bound.  NoLemmas without a proof, and Refused if it is not accepted."""
     certificate = json.loads(json.dumps({"format": FORMAT, **fields, LEMMAS: written(_best_draft(fields))}))
     del certificate["complements"]

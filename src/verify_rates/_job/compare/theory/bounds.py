@@ -44,7 +44,7 @@ from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import leadin
 from verify_rates.theory._symbolic.scripts.script import Word
 from verify_rates.theory._time_complexity.answer import InSeconds
 from verify_rates.theory._time_complexity.law import COUNTS, Law, renamed
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 
 LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
 OBVIOUS_CONDITIONS = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= -1 + 1/delta"}
@@ -205,7 +205,7 @@ def _search_theorem(entry: Entry, hyper: Settings, kind: str, seconds: float | N
     return formula
 
 
-def state_bound(formula: Law, network: Network | None) -> Statement:
+def state_bound(formula: Law, network: StepPricer | None) -> Statement:
     """Write the bound as text and as LaTeX; with a network, also its order in seconds for sparse messages."""
     seconds = order = remarks = ""
     if network is not None:

@@ -59,7 +59,7 @@ from verify_rates.solvers._tracing.declarations import NOISY_GRADIENTS
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers._wire.hidden_messages import with_silence
 from verify_rates.solvers.method import Method, _BuiltIn, get_method
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._timeline.ledgers.ledger import at_full_cost, is_fixed
 from verify_rates.theory._timeline.participation.rounds import Rounds
 from verify_rates.theory._timeline.participation.rule import read_rule
@@ -305,7 +305,7 @@ class Entrant:
         return batches_of_gradient(self.task.problem, self.entry.operations)
 
     @cached_property
-    def _network(self) -> Network:
+    def _network(self) -> StepPricer:
         """The first network of the plan, with this method's workers, batches and messages."""
         plan, link = self.plan, self.plan.links[0]
         given = plan.network.arguments(link.latency, link.bandwidth) | plan.worker_options(self.entry)

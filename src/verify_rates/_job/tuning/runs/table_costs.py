@@ -19,7 +19,7 @@ from verify_rates._job.pricing.costs import Costs
 from verify_rates._job.pricing.settings import BUFFER, Choice, Settings, batches_of
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers.method import Method
-from verify_rates.theory._time_complexity.step_price import Network
+from verify_rates.theory._time_complexity.step_price import StepPricer
 from verify_rates.theory._timeline.line import rounds_of
 from verify_rates.theory._timeline.participation.asynchronous import work_of
 from verify_rates.theory._timeline.participation.rounds import MAX_AGE, Rounds, Timing
@@ -41,7 +41,7 @@ class TableCosts(Costs):
     def __init__(
         self,
         method: Method,
-        network: Network,
+        network: StepPricer,
         complete: Callable[[Choice], Settings],
         *,
         times: RandomTimes,

@@ -57,7 +57,7 @@ MOST_OVERRUN, SPARE_SECONDS = 1.3, 5  # no sweep starts later, since confirming 
 Stage = Literal["short", "medium", "long", "larger", "irregular", "corners", "early", "loops", "ladders"]
 
 
-class Task(NamedTuple):
+class StagedSearch(NamedTuple):
     name: str
     stage: Stage
     seed: int
@@ -102,10 +102,14 @@ class Knowledge:
         return [one.statement.name for one in self.select(theorem) if one.statement.over is None and not one.violation]
 
 
-Distribute = Callable[[Callable[[Task], Knowledge], Sequence[Task]], Iterable[tuple[Task, Knowledge | None]]]
+Distribute = Callable[
+    [Callable[[StagedSearch], Knowledge], Sequence[StagedSearch]], Iterable[tuple[StagedSearch, Knowledge | None]]
+]
 
 
-def _run_here(work: Callable[[Task], Knowledge], tasks: Sequence[Task]) -> Iterable[tuple[Task, Knowledge]]:
+def _run_here(
+    work: Callable[[StagedSearch], Knowledge], tasks: Sequence[StagedSearch]
+) -> Iterable[tuple[StagedSearch, Knowledge]]:
     return ((task, work(task)) for task in tasks)
 
 
@@ -117,7 +121,7 @@ class Search:
         self.theorem, self._rng = theorem, Random(seed)
         self.known = _survey(theorem, self._rng)
         self._is_spent = False
-        self._sweeps: list[Task] | None = None  # those that are still to come
+        self._sweeps: list[StagedSearch] | None = None  # those that are still to come
         self._turns: Counter[tuple[str, Stage]] = Counter()
 
     def run(self, distribute: Distribute = _run_here, tell: Callable[[Finding], None] = lambda finding: None) -> None:
@@ -140,7 +144,7 @@ class Search:
             for name in followed:
                 known.findings[name].lead = None
 
-    def _plan_round(self) -> list[Task]:
+    def _plan_round(self) -> list[StagedSearch]:
         """Rounds are small at first, since one task often suffices, and at the end, since a task may overrun."""
         known, budget = self.known, self.theorem.seconds
         findings = known.select(self.theorem)
@@ -188,7 +192,7 @@ class Search:
             tasks.append(self._make_task(finding, "long" if is_long else "short", seconds))
         return tasks
 
-    def _plan_sweeps(self, unsettled: list[Finding]) -> list[Task]:
+    def _plan_sweeps(self, unsettled: list[Finding]) -> list[StagedSearch]:
         """Return the next two of the searches that follow the climbs."""
         known, budget = self.known, self.theorem.seconds
         names = [finding.statement.name for finding in unsettled if not finding.is_flagged]
@@ -203,15 +207,19 @@ class Search:
             self.known.dropped[TOO_SLOW] += 1
         return is_late
 
-    def _list_sweeps(self, last: str) -> list[Task]:
+    def _list_sweeps(self, last: str) -> list[StagedSearch]:
         budget, draw_seed = self.theorem.seconds, partial(self._rng.getrandbits, 48)
-        tasks = [Task(last, "loops", draw_seed(), SCAN_SHARE * budget)] if Runner(self.theorem).open_loops else []
+        tasks = (
+            [StagedSearch(last, "loops", draw_seed(), SCAN_SHARE * budget)] if Runner(self.theorem).open_loops else []
+        )
         if self.known.choices and (bounds := self.known.list_standing_bounds(self.theorem)):
-            tasks.append(Task(bounds[-1], "irregular", draw_seed(), SCAN_SHARE * budget))
+            tasks.append(StagedSearch(bounds[-1], "irregular", draw_seed(), SCAN_SHARE * budget))
             seconds = CORNER_SHARE * budget / len(SOURCES)
-            tasks += [Task(bounds[-1], "corners", draw_seed(), seconds, source) for source in SOURCES]
-            tasks += [Task(name, "early", draw_seed(), EARLY_SHARE * budget / len(bounds)) for name in bounds]
-            tasks += [Task(name, "ladders", draw_seed(), BOUND_LADDER_SHARE * budget / len(bounds)) for name in bounds]
+            tasks += [StagedSearch(bounds[-1], "corners", draw_seed(), seconds, source) for source in SOURCES]
+            tasks += [StagedSearch(name, "early", draw_seed(), EARLY_SHARE * budget / len(bounds)) for name in bounds]
+            tasks += [
+                StagedSearch(name, "ladders", draw_seed(), BOUND_LADDER_SHARE * budget / len(bounds)) for name in bounds
+            ]
         return tasks
 
     def _wants_larger(self, finding: Finding) -> bool:
@@ -219,9 +227,9 @@ class Search:
         is_open = finding.is_refuted and not finding.larger_violation and bool(moves.list_sizes(self.known.choices))
         return is_open and self._turns[finding.statement.name, "larger"] < 3
 
-    def _make_task(self, finding: Finding, stage: Stage, seconds: float) -> Task:
+    def _make_task(self, finding: Finding, stage: Stage, seconds: float) -> StagedSearch:
         self._turns[finding.statement.name, stage] += 1
-        return Task(finding.statement.name, stage, self._rng.getrandbits(48), seconds * LENGTHS.get(stage, 1))
+        return StagedSearch(finding.statement.name, stage, self._rng.getrandbits(48), seconds * LENGTHS.get(stage, 1))
 
 
 def _survey(theorem: Theorem, rng: Random) -> Knowledge:
@@ -304,7 +312,7 @@ def _gather(runner: Runner, findings: dict[str, Finding], began: float) -> Knowl
     return Knowledge(runner.price, choices, runner.statements, findings, runner.dropped, runner.spent, seconds)
 
 
-def _perform(theorem: Theorem, known: Knowledge, task: Task) -> Knowledge:
+def _perform(theorem: Theorem, known: Knowledge, task: StagedSearch) -> Knowledge:
     runner, began = Runner(theorem, known.price), time.process_time()
     runner.choices = dict(known.choices)
     findings = {name: replace(copy.deepcopy(finding), cases=0) for name, finding in known.findings.items()}
@@ -315,7 +323,7 @@ def _perform(theorem: Theorem, known: Knowledge, task: Task) -> Knowledge:
     return _gather(runner, findings, began)
 
 
-def _search(search: LocalSearch, known: Knowledge, task: Task) -> None:
+def _search(search: LocalSearch, known: Knowledge, task: StagedSearch) -> None:
     aim, rng, stage = search.aim, search.rng, task.stage
     horizons = known.horizons.get(search.name, {})
     if stage == "larger" and aim.violation:
