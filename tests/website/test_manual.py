@@ -29,10 +29,12 @@ WITH_OWN_TESTS = ("guides/planner", "reference/planner", "guides/compare", "guid
 WITH_OUTPUTS = [
     name
     for name, text in PAGES.items()
-    if name.startswith(("guides/", "reference/")) and "```text" in text and name not in (*GENERATED, *WITH_OWN_TESTS)
+    if name.startswith(("guides/", "reference/", "findings/asynchrony"))
+    and "```text" in text
+    and name not in (*GENERATED, *WITH_OWN_TESTS)
 ]
 # Their times vary with the processor, so only the words and the winners count.
-TUNED = ("guides/asynchrony", "guides/tutorial")
+TUNED = ("findings/asynchrony", "guides/asynchrony", "guides/tutorial")
 WITH_PROGRAMS = ("reference/methods", "reference/runs", "guides/rates")
 # A command or a program, and directly below it what it prints.
 EXAMPLE = re.compile(r"^(?:    verify-rates ([^\n]*)\n|```python\n([^`]*)```\n)\n```text\n([^`]*)```", re.MULTILINE)
@@ -112,12 +114,13 @@ def test_an_example_prints_what_its_guide_shows(page, command, program, shown, r
     if command:  # in a process of its own, since other tests have loaded files with the same methods
         printed = subprocess.run([*TOOL, *shlex.split(command)], stdout=subprocess.PIPE, encoding="utf-8").stdout
     else:
-        if "import verify_rates" not in program:  # it continues the earlier programs of its page
-            blocks = programs(PAGES[page])
-            program = "\n".join(blocks[: blocks.index(program) + 1])
-        run(program)
+        blocks = programs(PAGES[page])
+        is_continued = "import verify_rates" not in program
+        names = run("\n".join(blocks[: blocks.index(program)]) if is_continued else "")
+        capsys.readouterr()
+        exec(program, names)
         printed = capsys.readouterr().out
-    if page in TUNED:
+    if page in TUNED and "tuned" in shown:
         shown, printed = NUMBER.sub("0", shown), NUMBER.sub("0", printed)
     assert shows(words_of(shown), words_of(printed)), printed
 
@@ -224,7 +227,7 @@ def test_the_readme_and_the_contents_lead_with_the_same_guides():
     in_readme = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Guides")[2]
     in_contents = PAGES["README"].partition("### More")[0]
     assert re.findall(r"guides/\w+", in_readme) == re.findall(r"guides/\w+", in_contents)
-    assert len(re.findall(r"guides/\w+", in_readme)) == 6
+    assert len(re.findall(r"guides/\w+", in_readme)) == 7
 
 
 def test_the_help_the_package_and_the_site_share_one_description():

@@ -21,7 +21,7 @@ from verify_rates.cli import main
 
 ROOT = Path(__file__).resolve().parents[3]
 *_, READING, RECIPE = re.findall(r"```python\n(.*?)```", (ROOT / "docs/reference/real_code.md").read_text(), re.DOTALL)
-(PROPERTIES,) = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/property_tests.md").read_text(), re.DOTALL)
+LEMMA, PROPERTIES = re.findall(r"```python\n(.*?)```", (ROOT / "docs/guides/property_tests.md").read_text(), re.DOTALL)
 ROWS = re.findall(
     r"^\| (.*?) \| (yes|no) \|.*`(examples/real_.*)` \|$", (ROOT / "docs/findings/faults.md").read_text(), re.MULTILINE
 )
@@ -334,6 +334,17 @@ def test_an_irrational_step_size_keeps_the_fixed_point(examples):
 def test_code_that_cannot_be_read(direction, why):
     with pytest.raises(vr.Unsupported, match=why):
         vr.read(descent(direction))
+
+
+def test_the_guide_has_the_example_of_fedexp_without_its_fault():
+    faulty = (ROOT / "examples" / "fedexp_with_fault.py").read_text()
+    assert LEMMA not in faulty and faulty.endswith(LEMMA.replace("2 * n * sq", "2 * sq"))
+
+
+@pytest.mark.exhaustive
+def test_the_lemma_of_the_guide_passes_under_pytest(tmp_path):
+    (tmp_path / "test_fedexp.py").write_text(LEMMA)
+    subprocess.run([sys.executable, "-m", "pytest", "--verify-rates", "test_fedexp.py"], cwd=tmp_path, check=True)
 
 
 @pytest.fixture(scope="module")
