@@ -58,11 +58,11 @@ nav:
       - guides/tutorial.md
       - guides/questions.md
       - guides/models.md
+      - guides/large.md
       - guides/bounds.md
       - guides/methods.md
       - guides/rates.md
       - More:
-          - guides/tables.md
           - guides/delay.md
           - guides/compare.md
           - guides/asynchrony.md
@@ -127,7 +127,6 @@ nav:
           - reference/claims.md
       - Proofs:
           - reference/soundness.md
-          - reference/certificate_format.md
           - reference/lean.md
       - The project:
           - reference/compatibility.md
@@ -141,8 +140,10 @@ nav:
       - findings/theorems.md
       - findings/complexities.md
       - findings/results.md
+      - findings/lean.md
       - findings/exact_tables.md
       - findings/outer.md
+      - findings/asynchrony.md
       - findings/faults.md
       - findings/training.md
       - findings/pepit.md

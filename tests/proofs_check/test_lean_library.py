@@ -60,7 +60,7 @@ def test_no_file_goes_around_the_kernel(name):
 
 @pytest.mark.slow
 def test_every_theorem_is_a_claim_with_a_link():
-    page = (ROOT / "docs" / "reference" / "lean.md").read_text(encoding="utf-8")
+    page = (ROOT / "docs" / "findings" / "lean.md").read_text(encoding="utf-8")
     assert {p.module for p in PROVED.values()} == {file.stem for file in (source.FOLDER / "Theorems").glob("*.lean")}
     for id, entry in PROVED.items():
         assert f"`{id}`" in page and f"(../../{entry.file})" in page and entry.file in vr.show(id)[0].facts[NOTE]

@@ -1,5 +1,5 @@
 """Rates that Lean proves for all parameters. Each claim repeats a statement of the Lean library;
-docs/reference/lean.md lists them.
+docs/findings/lean.md lists them.
 """
 
 from typing import Any

@@ -21,7 +21,7 @@ OF_THE_GRADIENTS = ("sigma2", "noise_growth", "expected_smoothness", "zeta2_star
 
 @dataclass(frozen=True)
 class Premises:
-    """The fields of a certificate that say what is proved; ``docs/reference/certificate_format.md`` has them."""
+    """The fields of a certificate that say what is proved; ``proofs_check/_checker/FIELDS.md`` has them."""
 
     fields: PlainData
 
