@@ -26,10 +26,17 @@ from verify_rates.solvers.words import Kind
 NUMBER, MEASURED, OTHER = "number", "measured", "other"
 TIME = ""  # stands for t among the names of hyper-parameters
 
+
+def _real_power[Number](base: Number, exponent: object) -> Number | float:
+    """A root of a negative number is NaN, as in NumPy and in compiled code.  Python would make it complex."""
+    power: Number = operator.pow(base, exponent)
+    return math.nan if isinstance(power, complex) else power
+
+
 COMPARISONS = {"lt": "<", "le": "<=", "eq": "==", "ne": "!=", "ge": ">=", "gt": ">"}
 SIGNS = {"add": "+", "sub": "-", "mul": "*", "truediv": "/", "pow": "**", "floordiv": "//", "mod": "%"} | COMPARISONS
 # These are computed in a world's own numbers, such as fractions.  All other numbers are computed as in a run.
-SMOOTH = {name: getattr(operator, name) for name in ("add", "sub", "mul", "truediv", "pow", "neg", "abs")}
+SMOOTH = {name: getattr(operator, name) for name in ("add", "sub", "mul", "truediv", "neg", "abs")} | {"pow": _real_power}
 FUNCTIONS: dict[str, Callable[..., Any]] = {name: getattr(operator, name) for name in SIGNS} | SMOOTH
 FUNCTIONS |= {"round": round, "floor": math.floor, "ceil": math.ceil, "trunc": math.trunc}
 FUNCTIONS |= {"item": operator.getitem, "tuple": lambda *items: items}

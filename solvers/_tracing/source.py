@@ -131,7 +131,7 @@ class _Writer:
             return f"{'s' if op == 'field' else 'h'}.{value}"
         if op == "t":
             return "t"
-        if op in SIGNS:
+        if op in SIGNS and op != "pow":
             return f" {SIGNS[op]} ".join(operands)
         if op == "dict":
             return f"dict(zip({self._named(value)}, [{listed}]))"
