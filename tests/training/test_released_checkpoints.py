@@ -86,6 +86,29 @@ def test_a_checkpoint_with_samples_buffers_and_the_rates_of_its_round():
     on_ranks(2, job)
 
 
+def with_clients_optimiser(rank, state=None):
+    """A checkpoint from within a round, with a momentum and the round's start, and the weights five steps later."""
+    model = network()
+    hyper = {"lr": 0.1, "H": 4, "client_momentum": 0.9, "nesterov": 1, "weight_decay": 0.01, "clip": 1, "penalty": 0.1}
+    opt = vr.torch_optimizer("fedavg", model.parameters(), hyper)
+    if state:
+        opt.load_state_dict(state)
+    else:
+        train(model, opt, [rank], range(6))
+        state = opt.state_dict()
+    train(model, opt, [rank], range(6, 11))
+    opt.finish()
+    return state, dict(model.named_parameters())
+
+
+def test_a_checkpoint_with_the_clients_optimiser():
+    def job(rank):
+        state, later = torch.load(FOLDER.parent / "3.1.0" / "optimizer.pt", weights_only=True)[rank]
+        assert_close(with_clients_optimiser(rank, state)[1], later, rtol=0, atol=1e-5)  # its batches have float32
+
+    on_ranks(2, job)
+
+
 def test_a_distributed_checkpoint():
     def load(opt, _):
         import torch.distributed.checkpoint as dcp
