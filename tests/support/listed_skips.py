@@ -9,6 +9,7 @@ REASONS = (
     "chromium is not installed",
     "SimGrid is not installed",
     "needs AVX-512",
+    "needs a GPU",
     "no node to run the page's script",
     "Perfetto's trace processor needs Node.js",
     "could not import 'torchft'",

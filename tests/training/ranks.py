@@ -21,11 +21,13 @@ OUR_MODULES = ["verify_rates._training.optimizer", *(method.step.__module__ for 
 CONTEXT.set_forkserver_preload(["torch._dynamo", "pytest", *OUR_MODULES])
 
 
-def _main(job, rank, n, store, pipe):
+def _main(job, rank, n, store, pipe, backend):
     gc.freeze()  # or each process would copy the libraries' memory while it looks for garbage
-    os.environ["GLOO_SOCKET_IFNAME"] = "lo"
+    os.environ["GLOO_SOCKET_IFNAME"] = os.environ["NCCL_SOCKET_IFNAME"] = "lo"
     torch.set_num_threads(1)
-    dist.init_process_group("gloo", init_method=f"file://{store}", rank=rank, world_size=n)
+    if backend == "nccl":
+        torch.cuda.set_device(rank)
+    dist.init_process_group(backend, init_method=f"file://{store}", rank=rank, world_size=n)
     try:
         result = cloudpickle.loads(job)(rank)
     except Exception as error:
@@ -35,11 +37,11 @@ def _main(job, rank, n, store, pipe):
     pipe.recv()  # it stays until all have answered
 
 
-def on_ranks(n, job, lost=(), fails=False):
+def on_ranks(n, job, lost=(), fails=False, backend="gloo"):
     """What ``job(rank)`` returns on each rank that is not lost.  With ``fails``, the texts of their errors."""
     with tempfile.TemporaryDirectory() as folder:
         pipes = [CONTEXT.Pipe() for _ in range(n)]
-        arguments = [(cloudpickle.dumps(job), rank, n, f"{folder}/store", pipes[rank][1]) for rank in range(n)]
+        arguments = [(cloudpickle.dumps(job), rank, n, f"{folder}/store", pipes[rank][1], backend) for rank in range(n)]
         processes = [CONTEXT.Process(target=_main, args=given) for given in arguments]
         for process, (_, far_end) in zip(processes, pipes, strict=True):
             process.start()

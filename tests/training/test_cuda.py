@@ -11,6 +11,7 @@ import warnings
 import numpy as np
 import pytest
 import torch
+import torch.distributed as dist
 from ranks import on_ranks
 from shipped import shipped
 from torch.testing import assert_close
@@ -59,6 +60,8 @@ def take_steps(tensors, opt, count, rank=0):
 def test_two_ranks_train_resume_and_finish_as_on_a_cpu(name):
     hyper, parts = question(shipped()[name])
     hyper = shipped()[name].hyper._field_defaults | hyper
+    if "topology" in parts and "degree" in hyper:
+        hyper["degree"] = 1  # on a ring of two
 
     def run(rank, device):
         tensors, opt = start(device, name, hyper, torch.float64, **parts)
@@ -72,6 +75,38 @@ def test_two_ranks_train_resume_and_finish_as_on_a_cpu(name):
         warnings.filterwarnings("ignore", "the outer step|a compressed message")
         warnings.filterwarnings("error", ".*changed outside")
         assert_close(run(rank, "cpu"), run(rank, use_kernels()))
+
+    on_ranks(2, job)
+
+
+@pytest.mark.parametrize("collective", ["direct", "gloo"])
+def test_training_under_nccl_is_as_on_a_cpu(collective):
+    """NCCL takes one rank for each GPU.  The script's own collectives go on between the optimiser's steps."""
+    if not (count := min(2, torch.cuda.device_count())):
+        pytest.skip("needs a GPU")
+
+    def run(rank, device):
+        tensors, opt = start(device, "diloco", DILOCO, torch.float64, collective=collective)
+        take_steps(tensors, opt, 11, rank)
+        dist.all_reduce(ranks := torch.ones((), device="cuda"))
+        assert ranks.item() == count
+        own = take_steps(tensors, opt, 7, rank)
+        opt.finish()
+        return own, take_steps(tensors, opt, 0)
+
+    on_ranks(count, lambda rank: assert_close(run(rank, "cpu"), run(rank, use_kernels())), backend="nccl")
+
+
+def test_a_local_step_does_not_wait_for_the_gpu():
+    if not torch.cuda.device_count():
+        pytest.skip("needs a GPU")
+
+    def job(rank):
+        tensors, opt = start(use_kernels(), "diloco", DILOCO)
+        take_steps(tensors, opt, DILOCO["H"] + 2, rank)
+        torch.cuda.set_sync_debug_mode("error")
+        for _ in range(4):
+            opt.step()
 
     on_ranks(2, job)
 
