@@ -6,6 +6,7 @@ That device is CUDA if there is one, and else a stand-in.  This cannot be unregi
 import contextlib
 import multiprocessing
 from concurrent.futures import ProcessPoolExecutor
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -14,6 +15,7 @@ import verify_rates as vr
 from verify_rates.problems._torch import devices, stacked
 from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers._engine.arrays import to_host
+from verify_rates.solvers._engine.batch import array_stepper, layout
 
 torch = pytest.importorskip("torch")
 nn = torch.nn
@@ -151,6 +153,7 @@ MEASURES = ["loss", "held_out_loss", "held_out_accuracy"]
 JOBS = {
     "epochs": ("fedavg(epochs=2)", {"sampled": 2}),
     "stored fields": ("scaffold(H=3)", {"sampled": 2}),
+    "stored fields and epochs": ("scaffold(epochs=2)", {"sampled": 2}),
     "Adam": ("diloco(H=3, alpha=0.3)", {}),
     "top-k": ("dd_ef_sgd(tau=1)", {"compressor": "topk:20%"}),
     "gossip": ("gossip_sgd", {"topology": "ring"}),
@@ -159,7 +162,7 @@ JOBS = {
 
 def grid_of(problem, job, rounds=3, **changes):
     method, options = JOBS[job]
-    steps = {"epochs": 12, "stored fields": 3, "Adam": 3}.get(job, 2)  # between two records
+    steps = 12 if "epochs" in job else {"stored fields": 3, "Adam": 3}.get(job, 2)  # between two records
     length = {"steps": rounds * steps, "every": steps}
     experiment = vr.Experiment(method, problem, {"lr": 0.01}, **{"seeds": 2} | length | options | changes)
     return experiment, vr.simulate(experiment, over={"lr": [0.01, 0.03]}, measures=MEASURES)
@@ -192,7 +195,7 @@ def cost_of_two_more_records(job):
     problem, costs = problem_of("linear", DEVICE), []
     for rounds in (2, 2, 4):  # the first call also makes the trials
         meter.reset()
-        grid_of(problem, job, rounds, seeds=1)[1].to_frame()
+        grid_of(problem, job, rounds)[1].to_frame()
         costs.append((meter.waits, meter.to_host))
     return costs[2][0] - costs[1][0], (costs[2][1] - costs[1][1]) / (4 * problem.d)
 
@@ -204,19 +207,46 @@ def test_a_round_moves_no_model_to_the_host_and_waits_once_for_its_record(job, i
     assert models < 0.5
 
 
-def models_at_the_peak():
+def models_at_the_peak(method, models_of_room):
     from stand_in_device import DEVICE, meter
 
     data = torch.randn(600, 2), torch.randint(3, (600,))
     module = nn.Sequential(nn.Linear(2, 1200), nn.Linear(1200, 3)).to(DEVICE)
     problem = vr.torch_problem(module, nn.CrossEntropyLoss(), data, n=300, batch=2, held_out=[v[:4] for v in data])
     meter.reset()
-    vr.simulate(vr.Experiment("fedavg(epochs=2, lr=0.1)", problem, sampled=10, steps=4, measure="held_out_loss"))
+    with mock.patch.object(layout, "_memory_of", lambda xp: models_of_room * 4 * problem.d):
+        vr.simulate(vr.Experiment(f"{method}(epochs=2, lr=0.1)", problem, sampled=10, steps=4, measure="held_out_loss"))
     return meter.peak / (4 * problem.d)
 
 
 def test_only_the_drawn_clients_have_models(in_own_process):
-    assert in_own_process(models_at_the_peak) < 70  # ten models with their gradients and the results of a pass
+    # Ten models with their gradients and the results of a pass.
+    assert in_own_process(models_at_the_peak, "fedavg", 10_000) < 70
+
+
+def test_stored_fields_wait_on_the_host_if_they_would_fill_the_device(in_own_process):
+    assert in_own_process(models_at_the_peak, "scaffold", 10_000) > 300
+    assert in_own_process(models_at_the_peak, "scaffold", 400) < 300 / 2
+
+
+def with_and_without_room(method, every):
+    problem = problem_of("linear", second_device())
+    experiment = vr.Experiment(method, problem, {"lr": 0.01}, sampled=2, steps=12, every=every, measure="loss")
+    found = []
+    for on_host in (frozenset(), frozenset({"c"})):
+        with mock.patch.multiple(array_stepper, fields_on_host=mock.Mock(return_value=on_host), FEWEST_ENTRIES=0):
+            runs = vr.simulate(experiment, over={"lr": [0.01, 3e38, 0.03]}).values()
+        found.append([(run.final["c"], run.values["loss"]) for run in runs])
+    return found
+
+
+@pytest.mark.parametrize(
+    ("method", "every"), [("scaffold(H=3)", 3), ("scaffold(H=3, warm=1)", 3), ("scaffold(H=3)", 4)]
+)
+def test_fields_on_the_host_change_no_number(method, every, in_own_process):
+    on_device, on_host = in_own_process(with_and_without_room, method, every)
+    assert on_device[0][0].any() and not np.isfinite(on_device[1][1][:, -1]).any()
+    np.testing.assert_equal(on_host, on_device)
 
 
 def test_the_settings_of_cudnn_are_put_back():

@@ -14,6 +14,7 @@ from verify_rates.solvers._engine.arrays import to_host
 from verify_rates.solvers._engine.batch.drawn_rounds import DrawnRound, can_leave_out, draw_ahead, sample_in, with_needs
 from verify_rates.solvers._engine.batch.interpreter import Fields, Interpreter
 from verify_rates.solvers._engine.batch.lanes import CellsDiffer, HasLanes, LaneProblem, Stepper, Tick, is_writable
+from verify_rates.solvers._engine.batch.layout import fields_on_host
 from verify_rates.solvers._engine.batch.local_steps import LinearStep, TakesLocalSteps, read_linear
 from verify_rates.solvers._engine.batch.steps import Step, Steps, Stretch
 from verify_rates.solvers._engine.batch.world import LaneWorld
@@ -54,26 +55,26 @@ class ArrayStepper(Stepper):
         worlds = [world_for(plan, seed, xp) for seed in seeds]
         self.t, self.xp = 0, xp
         self._written: dict[str, ndarray | None] = {}  # stands for the rows that are new since ``unchecked``, if any
-        self._begin(
-            [one.with_arrivals(worlds[0].reads) for one in plans],
-            LaneWorld(plan, worlds, len(plans), problem_of(plan, xp)),
-        )
+        self._on_host = fields_on_host(plan, xp)
+        self._begin(plans, LaneWorld(plan, worlds, len(plans), problem_of(plan, xp)))
         self.fields = {name: self._start(name, kind) for name, kind in plan.method.kinds.items()}
         self._own = frozenset(name for name, kind in plan.method.kinds.items() if kind in _OF_WORKERS)
         self._next_round = 0 if self._gains_from_drawn_rounds() else plan.steps
 
-    def _begin(self, plans: list[Plan], world: LaneWorld) -> None:
-        self.plans, self.world, self.interpreter = plans, world, Interpreter(world)
+    def _begin(self, cells: Sequence[Plan], world: LaneWorld) -> None:
+        with_own_numbers = world.worlds if cells[0].ages and cells[0].ages.share_name else world.worlds[:1]
+        plans = [plan.with_arrivals(one.reads) for one in with_own_numbers for plan in cells]
+        self.plans, self.world, self.interpreter = plans[: len(cells)], world, Interpreter(world)
+        self._seeds = seeds = len(with_own_numbers)
         tables = (plan.table for plan in plans if len(plan.table) > 1)
         times = (1 + np.flatnonzero((table[1:] != table[:-1]).any(axis=1)) for table in tables)
         changes = np.unique(np.concatenate([np.zeros(0, int), *times]))
-        self._steps = Steps([plan.method for plan in plans], [plan.hyper for plan in plans], changes)
+        self._steps = Steps([plan.method for plan in plans], [plan.hyper for plan in plans], changes, seeds=seeds)
         self._in_epochs: Steps | None = None
         if plans[0].epochs and not draws_epochs(cast(Method, plans[0].in_epochs)):
             methods = [without_epochs(cast(Method, plan.in_epochs), plan.hyper(0))[0] for plan in plans]
-            self._in_epochs = Steps(
-                methods, [partial(_without_epochs, plan) for plan in plans], changes, lets_wait=True
-            )
+            hypers = [partial(_without_epochs, plan) for plan in plans]
+            self._in_epochs = Steps(methods, hypers, changes, lets_wait=True, seeds=seeds)
         self._linear: tuple[Step | None, LinearStep | None] = None, None
         queues = sum(kind.is_queue for kind in plans[0].method.kinds.values())
         slides = is_writable(self.xp) and all(0 < queues == len(plan.passing) for plan in plans)
@@ -101,7 +102,17 @@ class ArrayStepper(Stepper):
     def unchecked(self, name: str) -> ndarray:
         """A field of which rounds have replaced only a few rows need not be read again."""
         written, self._written[name] = self._written.get(name, self.fields[name]), None
-        return self.fields[name][..., :1, :1] if written is None else written
+        if name not in self._waiting:
+            return self.fields[name][..., :1, :1] if written is None else written
+        if written is self.fields[name]:
+            extremes = written.min(axis=(2, 3), keepdims=True), written.max(axis=(2, 3), keepdims=True)
+            return self.xp.asarray(np.concatenate(extremes, axis=3))
+        return self.xp.asarray(self.fields[name][..., :1, :1]) if written is None else written
+
+    @property
+    def _waiting(self) -> list[str]:
+        """The fields that lie on the host now."""
+        return [name for name in self._on_host if isinstance(self.fields[name], ndarray)]
 
     @property
     def sent(self) -> list[float]:
@@ -109,7 +120,10 @@ class ArrayStepper(Stepper):
 
     def keep(self, cells: Sequence[int]) -> Self:
         other, places = copy.copy(self), self.xp.asarray(np.array(cells))
-        other.fields = {name: self.xp.take(v, places, axis=v.ndim - 3) for name, v in self.fields.items()}
+        other.fields = {
+            name: v.take(cells, axis=1) if name in self._waiting else self.xp.take(v, places, axis=v.ndim - 3)
+            for name, v in self.fields.items()
+        }
         other._written = {}
         other._begin([self.plans[cell] for cell in cells], self.world.keep(cells))
         return other
@@ -121,6 +135,7 @@ class ArrayStepper(Stepper):
             if self.t < self._next_round or not self._take_drawn_round(stop):
                 stretch = self._stretch(self.t, stop)
                 self._written = {}
+                self.fields |= {name: self.xp.asarray(self.fields[name]) for name in self._waiting}
                 self.fields = self._take(stretch, self.fields, tick)
             if tick:
                 tick(self.t)
@@ -136,7 +151,7 @@ class ArrayStepper(Stepper):
     def _as_linear(self, stretch: Stretch) -> LinearStep | None:
         step, *with_other_coins = stretch.ways
         if step is not self._linear[0]:
-            self._linear = step, None if with_other_coins else read_linear(step, len(self.plans))
+            self._linear = step, None if with_other_coins else read_linear(step, self._seeds * len(self.plans))
         return self._linear[1]
 
     def _take(self, stretch: Stretch, fields: Fields, tick: Tick = None) -> Fields:
@@ -218,7 +233,7 @@ class ArrayStepper(Stepper):
             for _ in range(stretch.length):
                 under_way.take(self.interpreter.ready(stretch.ways[0]), needs, self.t)
                 self.t += 1
-        self.fields, written = under_way.finish()
+        self.fields, written = under_way.finish(self._on_host)
         self._written = {name: self._written[name] for name in written if name in self._written}
         for name, earlier in self._written.items():
             flaw = self.xp.sum(0 * written[name], axis=(2, 3), keepdims=True)  # NaN unless the rows are finite

@@ -16,6 +16,7 @@ from numpy import ndarray
 
 from verify_rates.solvers._engine.arrays import to_host
 from verify_rates.solvers._engine.batch.interpreter import Fields, Ready
+from verify_rates.solvers._engine.batch.lanes import is_on_host
 from verify_rates.solvers._engine.batch.steps import Code, Instruction, Step, Stretch, is_of_workers
 from verify_rates.solvers._engine.batch.world import ENTRYWISE, ROW_BY_ROW, LaneWorld, Word
 from verify_rates.solvers._operators.declaration import BuiltIn
@@ -116,7 +117,8 @@ class DrawnRound:
         count = max(1, int(drawn.sum(axis=1).max()))
         self.workers = np.sort(np.argsort(~drawn, axis=1, kind="stable")[:, :count], axis=1)
         seeds, cells = np.arange(len(drawn))[:, None, None], np.arange(world.cells)[:, None]
-        self.places = tuple(map(self.xp.asarray, (seeds, cells, self.workers[:, None, :])))
+        self.places_on_host = seeds, cells, self.workers[:, None, :]
+        self.places = tuple(map(self.xp.asarray, self.places_on_host))
         self.others: dict[str, Others] = {name: whole[name] for name in own}
         self.fields = {name: self._drawn_rows(v) if name in own else v for name, v in whole.items()}
         self.draws = draws
@@ -124,7 +126,12 @@ class DrawnRound:
         world.foreseen = drawn
 
     def _drawn_rows(self, v: ndarray) -> ndarray:
+        if self._waits_on_host(v):
+            return self.xp.asarray(v[self.places_on_host])
         return v if v.shape[2] == 1 else v[self.places]
+
+    def _waits_on_host(self, v: object) -> bool:
+        return isinstance(v, ndarray) and not is_on_host(self.xp)
 
     def forget_others(self, changed: Iterable[str]) -> None:
         """Note that steps have changed these fields without the other workers."""
@@ -172,7 +179,7 @@ class DrawnRound:
     def _as_array(self, others: object, drawn: object) -> ndarray:
         if others is Zero.ROWS:
             return self.xp.zeros_like(self.world.lanes(cast(ndarray, drawn))[:, :, :1, :])
-        return cast(ndarray, others)
+        return self.xp.asarray(others) if self._waits_on_host(others) else cast(ndarray, others)
 
     def _sum(self, word: Word, drawn: ndarray, others: object) -> object:
         if others is Zero.ROWS:
@@ -184,17 +191,20 @@ class DrawnRound:
         finally:
             self.world.turn_to(self.workers, self.draws)
 
-    def _whole(self, drawn: ndarray, others: Others, *, overwrites: bool = False) -> ndarray:
+    def _whole(self, drawn: ndarray, others: Others, *, overwrites: bool = False, on_host: bool = False) -> ndarray:
         if others is drawn:
             return drawn
-        whole = self._as_array(others, drawn)
+        whole = others if on_host and isinstance(others, ndarray) else self._as_array(others, drawn)
+        xp, places = self.xp, self.places
+        if on_host:
+            xp, places, whole, drawn = np, self.places_on_host, to_host(whole), to_host(drawn)
         if not overwrites:
             shape = (len(self.workers), self.world.cells, self.world.plan.n, drawn.shape[-1])
-            whole = _copy(self.xp.broadcast_to(whole, shape))
-        whole[self.places] = drawn
+            whole = _copy(xp.broadcast_to(whole, shape))
+        whole[places] = drawn
         return whole
 
-    def finish(self) -> tuple[Fields, Fields]:
+    def finish(self, on_host: frozenset[str]) -> tuple[Fields, Fields]:
         """Return the state, and the new rows of those fields that have stayed where they were."""
         state, written = dict(self.fields), {}
         arrays = [*self.others.values()]
@@ -204,7 +214,7 @@ class DrawnRound:
             is_own = is_own and _holds_its_entries(cast(ndarray, others))
             if is_own:
                 written[name] = drawn
-            state[name] = self._whole(drawn, others, overwrites=is_own)
+            state[name] = self._whole(drawn, others, overwrites=is_own, on_host=name in on_host)
         self.world.foreseen = None
         self.world.turn_to(self.world.everybody)
         return state, written

@@ -53,7 +53,7 @@ class Ready:
     """
 
     def __init__(self, step: Step, world: LaneWorld) -> None:
-        self.step, self.xp = step, world.xp
+        self.step, self.xp, self.cells = step, world.xp, world.cells
         self.instructions = instructions = step.code.instructions
         self.spent, free = _lives(step.code)
         self.free = free if is_writable(world.xp) else [()] * len(free)
@@ -75,7 +75,8 @@ class Ready:
     def turn_to(self, step: Step) -> None:
         self.step, self.blank[len(self.instructions) :] = step, step.numbers[::-1]
         for a in self._as_arrays:
-            self.blank[a] = self.xp.asarray(np.array(cast(PerCell, step.number(a)).values, float)[:, None, None])
+            values = np.array(cast(PerCell, step.number(a)).values, float)
+            self.blank[a] = self.xp.asarray(values.reshape(-1, self.cells, 1, 1))
 
     def _kind(self, argument: int) -> object:
         if argument < 0:

@@ -38,7 +38,10 @@ class Stepper(ABC):
 
     @abstractmethod
     def field(self, name: str) -> ndarray:
-        """Return a field of all lanes on their device, which later steps may change.  A queue's items come first."""
+        """Return a field of all lanes on their device, which later steps may change.  A queue's items come first.
+
+        A field that no measure reads may lie on the host.
+        """
 
     def unchecked(self, name: str) -> ndarray:
         """Return an array like ``field`` that is finite wherever the field has stayed finite since the last call."""

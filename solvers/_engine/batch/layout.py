@@ -8,15 +8,16 @@ from typing import cast
 import numpy as np
 
 from verify_rates._support.limits import memory
-from verify_rates.solvers._engine.batch.lanes import suits_lanes
+from verify_rates.solvers._engine.batch.lanes import is_on_host, suits_lanes
 from verify_rates.solvers._engine.batch.sparse_steps import stretch_of
 from verify_rates.solvers._engine.batch.world import ENTRYWISE, ROW_BY_ROW, WORDS
 from verify_rates.solvers._engine.batched_measures import LinearModel, linear_model
 from verify_rates.solvers._engine.plan import Plan
 from verify_rates.solvers._engine.sampled.skipped_draws import Uncounted, draws_of
+from verify_rates.solvers._engine.staleness import Ages
 from verify_rates.solvers._inputs.problem_kinds import splits_of
 from verify_rates.solvers._operators.declaration import BuiltIn, OnRows
-from verify_rates.solvers._tracing.graph import FUNCTIONS, NUMBER, Graph, Node
+from verify_rates.solvers._tracing.graph import FUNCTIONS, NUMBER, SMOOTH, Graph, Node
 from verify_rates.solvers._user_errors import is_own
 from verify_rates.solvers._word_traits import operator_of
 from verify_rates.solvers.oracle import Compressor
@@ -113,11 +114,23 @@ def _is_rare(node: Node, graph: Graph) -> bool:
     return node.op in _LANE_BY_LANE
 
 
-def go_together(plan: Plan, graphs: list[Graph]) -> bool:
-    """Whether all seeds take the same steps, with the same numbers and on the same samples."""
-    has_own_numbers = plan.ages is not None and plan.ages.share_name
+def go_together(plan: Plan, graphs: list[Graph], *, on_device: bool = False) -> bool:
+    """Whether all seeds take the same steps on the same samples.  The host's kernels also need the same numbers."""
+    has_own_numbers = plan.ages and plan.ages.share_name and not (on_device and _share_only_scales(plan.ages, graphs))
     has_coins = any("chance" in graph.words for graph in graphs)
     return not (has_coins or has_own_numbers or isinstance(plan.delays, str) or splits_of(plan.problem) > 1)
+
+
+def _share_only_scales(ages: Ages, graphs: list[Graph]) -> bool:
+    """Whether the weight of the drawn workers, which each seed has for itself, is only a factor of vectors."""
+    readers = {
+        node.op
+        for graph in graphs
+        for node in graph.nodes
+        if node.type is not NUMBER
+        and any(graph.nodes[a].type is NUMBER and ages.share_name in graph.reads[a] for a in node.args)
+    }
+    return ages.is_only_a_sample and ages.period > 0 and readers <= {*SMOOTH, "sample"}  # a table holds the samples
 
 
 def entries_of_a_seed(plan: Plan) -> int:
@@ -158,7 +171,8 @@ def layout_in_memory(plan: Plan, graphs: list[Graph], seeds: int, cells: int, xp
     """Return the widest layout that fits.  The cells come first, since they share their samples."""
     lanes = lanes_in_memory(plan, xp)
     cells = math.ceil(cells / math.ceil(cells / lanes))
-    return Layout(min(seeds, lanes // cells) if go_together(plan, graphs) else 1, batches_measures=True, cells=cells)
+    joined = min(seeds, lanes // cells) if go_together(plan, graphs, on_device=not is_on_host(xp)) else 1
+    return Layout(joined, batches_measures=True, cells=cells)
 
 
 def lanes_in_memory(plan: Plan, xp: ModuleType) -> int:
@@ -167,6 +181,16 @@ def lanes_in_memory(plan: Plan, xp: ModuleType) -> int:
     stored = (plan.drawn.own_fields * plan.n + len(plan.shapes)) * plan.d if plan.drawn else plan.size
     entries = _COPIES_OF_A_STATE * stored + (len(plan.shapes) + _RESULTS_AT_ONCE) * rows * plan.d
     return max(1, int(_SHARE_OF_MEMORY * _memory_of(xp) // (entries * np.dtype(float).itemsize)))
+
+
+def fields_on_host(plan: Plan, xp: ModuleType) -> frozenset[str]:
+    """Return the fields whose rows of all workers wait on the host, since even one lane's would fill the device."""
+    if is_on_host(xp) or not plan.drawn:
+        return frozenset()
+    if plan.drawn.own_fields * plan.n * xp.asarray(np.zeros(1)).itemsize * plan.d <= _SHARE_OF_MEMORY * _memory_of(xp):
+        return frozenset()
+    of_workers = frozenset(name for name, kind in plan.method.kinds.items() if kind is Kind.PER_WORKER)
+    return of_workers.difference(plan.models, plan.measured, ["x"])  # each record reads these
 
 
 def _memory_of(xp: ModuleType) -> int:

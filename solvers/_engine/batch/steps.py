@@ -82,7 +82,7 @@ def _numbers_in(argument: int, instructions: Sequence[Instruction]) -> list[int]
 
 @dataclass(frozen=True, eq=False)
 class PerCell:
-    """A number that differs between the cells."""
+    """A number that differs between the cells.  Seeds with their own numbers follow each other."""
 
     values: tuple[float, ...]
 
@@ -132,7 +132,8 @@ class _Form(NamedTuple):
 class Steps:
     """The steps of some cells.  Each cell has a method, and a function that gives its values at any time.
 
-    ``changes`` are the ascending times at which a schedule gives some cell other values.
+    ``changes`` are the ascending times at which a schedule gives some cell other values.  If several ``seeds`` have
+    their own values, the cells of each follow those of the one before, and all must take the steps of the first.
     """
 
     def __init__(
@@ -142,7 +143,9 @@ class Steps:
         changes: ndarray,
         *,
         lets_wait: bool = False,
+        seeds: int = 1,
     ) -> None:
+        self._cells = len(methods) // seeds
         self._lets_wait = lets_wait
         self._methods = methods
         self._hypers = hypers
@@ -199,7 +202,7 @@ class Steps:
 
     def _require_one_shape(self, of_cells: list[list[Path]]) -> None:
         groups: list[tuple[list[tuple[Code, list[object]]], list[int]]] = []
-        for cell, paths in enumerate(of_cells):
+        for cell, paths in enumerate(of_cells[: self._cells]):
             shape = [self._shape(path) for path in paths]
             if (members := next((cells for other, cells in groups if other == shape), None)) is None:
                 groups.append((shape, members := []))

@@ -67,6 +67,7 @@ class LaneWorld:
         # Cells that part before their first pair must still share the count of where these generators stand.
         self._twin_streams = cache(lambda: streams_of([next(iter(one.twins or ())) for one in worlds], worlds[0].xp))
         self._columns: dict[str, ndarray] = {}  # of the present workers, on the device
+        self._of_all: dict[str, ndarray] = {}  # the same of all workers, on the host
         for world in self.worlds:
             if world.reads:
                 world.reads.models = [self.xp.broadcast_to(world.reads.models[0], (cells, 1, plan.d))] * (plan.tau + 1)
@@ -127,8 +128,10 @@ class LaneWorld:
         return self.xp.asarray(own[:, None, :, None])
 
     def _fixed_column(self, name: str, of_all: Callable[[], ndarray]) -> ndarray:
+        if name not in self._of_all:
+            self._of_all[name] = np.ravel(to_host(of_all()))
         if name not in self._columns:
-            self._columns[name] = self.column(np.ravel(to_host(of_all())))
+            self._columns[name] = self.column(self._of_all[name])
         return self._columns[name]
 
     # --- gradients ---
