@@ -9,6 +9,7 @@ from click.testing import CliRunner
 import verify_rates as vr
 from verify_rates.cli import main
 from verify_rates.solvers.method import Method
+from verify_rates.theory._lyapunov.proof.rate_choice import Bounds
 
 
 @pytest.mark.slow
@@ -23,6 +24,15 @@ from verify_rates.solvers.method import Method
 )
 def test_a_schedule_that_diverges_is_named(method, hyper, said):
     assert re.match(said, " ".join(str(vr.rate(method, hyper, workers=1)).split()))
+
+
+@pytest.mark.slow
+def test_no_factor_is_searched_for_a_method_that_keeps_the_mean(monkeypatch):
+    """Its factor of 1 is rounded down, which is no progress."""
+    monkeypatch.setenv("VERIFY_RATES_KEEP_THEOREMS", "0")
+    monkeypatch.setattr(Bounds, "_best_of", lambda *_: pytest.fail("a program was solved"))
+    answer = vr.rate("resource_agent", {"gamma": 0.2}, mu=0.5, sigma2=1, delta=0.75, mixing=0.5, workers=4)
+    assert not answer.ok
 
 
 class State(NamedTuple):

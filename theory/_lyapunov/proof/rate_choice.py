@@ -25,7 +25,7 @@ from functools import cache, cached_property
 from typing import ClassVar, NamedTuple
 
 from verify_rates._support import progress as _progress
-from verify_rates.theory._lyapunov.proof.rate_on_quadratics import Quadratics
+from verify_rates.theory._lyapunov.proof.rate_on_quadratics import LOWERED, Quadratics
 from verify_rates.theory._lyapunov.proof.rate_program import ACCURACY, Proof, RateProgram, Shape, Take
 from verify_rates.theory._lyapunov.rounds.scripted_round import ScriptedRound
 from verify_rates.theory._sdp.work_limit import keeping_best
@@ -163,7 +163,8 @@ class Bounds:
     def likely_factor(self) -> float:
         """A factor that no bound will beat.  Quadratics know nothing of free vectors, so there a rough search tells."""
         if not self.round.states_conditions:
-            return max(self.quadratics.likely_factor, float(self.round.least_factor))
+            factor = max(self.quadratics.likely_factor, float(self.round.least_factor))
+            return 1.0 if factor == LOWERED else factor  # a search for the rounding's progress would take minutes
         for refuted, progress in itertools.pairwise(ROUGH_PROGRESSES):
             shape = Shape(Take.LAST, (1 - progress,), self._lag, self._band)
             if self._hasty(shape).least_start(TUNING_ACCURACY):

@@ -50,6 +50,7 @@ CURVATURE_COUNT = 5  # tried from mu to L
 LEAST_CURVATURE = Fraction(1, 10**4)  # over L, where the class has no mu
 SCALING_DENOMINATOR = 10**6  # of the number by which a compressor multiplies
 ROUNDING = 1e-9  # a floor in doubles is lowered by this share
+LOWERED = 1 - 4 * math.ulp(1.0)  # times a factor, so that its rounding leaves a lower end
 MAX_DOUBLINGS = 24  # of the rounds whose noise is summed; more would let the rounding grow beyond ROUNDING
 CLEAR_GROWTH = 1.001  # a factor in doubles above this is no rounding of 1
 SLIGHT_GROWTH = 1 + 1e-6  # here the term of lowest order in the step size decides whether a factor exceeds 1
@@ -159,7 +160,7 @@ class QuadraticRound:
         recurrence = characteristic // characteristic.gcd(numerator)
         roots = cast("list[tuple[acb, int]]", recurrence.numer().complex_roots())  # its stub omits the multiplicities
         radius = max((float(abs(root).lower()) for root, _ in roots), default=0.0)
-        return radius * radius * (1 - 4 * math.ulp(1.0))
+        return radius * radius * LOWERED
 
     @cached_property
     def moduli(self) -> np.ndarray:
