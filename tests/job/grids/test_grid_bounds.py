@@ -46,6 +46,14 @@ def test_the_best_cell_gets_the_best_rival_with_a_bound(flat):
     assert [(row[0], row[2], row[-1]) for row in rows] == [("1.5", "passed", "bound"), ("4", "inconclusive", "best")]
 
 
+def test_the_answer_says_why_a_bound_has_tested_nothing():
+    noisy = vr.Experiment("sgd", "quadratic(n=2, d=2, sigma2=0)", steps=20, seeds=2, measure="distance")
+    checked = vr.guarantee(vr.simulate(noisy, over={"sigma2": [0, 1000], "lr": [0.5, 1]}))
+    words = " ".join(str(checked).split())
+    assert "In 1 of 2 settings, the best lr by last(distance) has a bound that reaches the target. In 1, no lr" in words
+    assert "sigma2=1000 lr=0.5: The proved bound is too loose to test" in words
+
+
 def test_a_contradiction_in_a_rival_is_not_hidden(flat, monkeypatch):
     find = job.find_guarantee
 

@@ -12,7 +12,7 @@ from verify_rates._job.guarantees.verdict import Verdict
 from verify_rates._support import screen
 from verify_rates._support.lists import counted, join_with_and
 
-MOST_REASONS = 2  # why cells have no bound; each cell's own is its ``why``
+MOST_REASONS = 2  # why cells are inconclusive; each cell's own is its ``why``
 
 
 def name_bounded(answer: Findings) -> str:
@@ -65,10 +65,14 @@ def _describe_best(grid: CheckedGrid) -> str:
         if others:
             return f"The best cell by {by} is {best}; the best whose bound reaches the target is {bounded}."
         return f"The best cell by {by} is {best}, but no cell has a bound that reaches the target."
-    rest = [f"another {keys} has one in {others}"] * bool(others)
-    rest += [f"none has one in {lacking}"] if (lacking := len(grid.standings) - same - others) else []
-    opening = f"The best {keys} by {by} has a bound that reaches the target in {same} of {len(grid.standings)} settings"
-    return f"{'; '.join([opening, *rest])}."
+    lacking = len(grid.standings) - same - others
+    settings = f"{same} of {len(grid.standings)} settings"
+    sentences = [f"In {settings}, the best {keys} by {by} has a bound that reaches the target."]
+    if others:
+        sentences.append(f"In {others}, only another {keys} has such a bound.")
+    if lacking:
+        sentences.append(f"In {lacking}, no {keys} has such a bound.")
+    return " ".join(sentences)
 
 
 def make_table(grid: CheckedGrid) -> screen.Table:
@@ -95,16 +99,20 @@ def make_table(grid: CheckedGrid) -> screen.Table:
 
 
 def write_reasons(grid: CheckedGrid) -> list[str]:
-    """Say why runs contradict, and why the best cells have no bound."""
+    """Say why runs contradict, and why the best cells have no bound or no test of it."""
     findings = {member: grid.findings[member] for member in list_shown(grid)}
     lines = [
         f"{one.name}: {found._finding.sentence}"
         for one, found in findings.items()
         if found.verdict is Verdict.CONTRADICTED
     ]
-    unbounded: dict[str, Member] = {}
+    reasons: dict[str, str] = {}  # a reason is given once, with its first cell
     for member in (one.best for one in grid.standings if one.best in findings):
         answer = findings[member]
-        if not answer._leading._has_bound and answer.verdict is not Verdict.CONTRADICTED:
-            unbounded.setdefault(answer.why.rstrip("."), member)
-    return lines + [f"No bound for {one.name}: {why}." for why, one in list(unbounded.items())[:MOST_REASONS]]
+        if answer.verdict is not Verdict.INCONCLUSIVE:
+            continue
+        if answer._leading._has_bound:
+            reasons.setdefault(answer._finding.sentence, f"{member.name}: {answer._finding.sentence}")
+        else:
+            reasons.setdefault(answer.why, f"No bound for {member.name}: {answer.why.rstrip('.')}.")
+    return lines + list(reasons.values())[:MOST_REASONS]
