@@ -12,13 +12,10 @@ from bound_curve import bound_curve
 
 import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
-from verify_rates._job.compare.answer.comparison import Comparison
-from verify_rates._pages.experiment.bounds import on_hard_functions
 from verify_rates._pages.experiment.calls import calls_of
 from verify_rates._pages.experiment.figure import draw_experiment
 from verify_rates._pages.experiment.section import section
 from verify_rates._pages.experiment.stored_results import CURVE, Stored
-from verify_rates.theory._experiment import Asked
 
 
 def experiments() -> dict[str, ModuleType]:
@@ -32,14 +29,6 @@ def needs_curve(module: ModuleType) -> bool:
     return bool(optimiser and optimiser.bounded.kind and (module.EXPERIMENT.map or not module.EXPERIMENT.our_bound))
 
 
-def compared(asked: Asked) -> Comparison:
-    """With the runs on a hard function that a page draws.  They are made only when they are read."""
-    result = vr.compare(**asked, jobs=1)
-    for study in result.studies:
-        on_hard_functions(study)
-    return result
-
-
 def run(slug: str, module: ModuleType, again: bool, only: str = "", bounds: bool = False) -> None:
     stored, calls = Stored(slug), calls_of(module.EXPERIMENT)
     for command, asked in calls.items():
@@ -47,7 +36,7 @@ def run(slug: str, module: ModuleType, again: bool, only: str = "", bounds: bool
         if (again and only in command) or (bounds and has_bound) or command not in stored:
             print(command, flush=True)
             start = time.process_time()
-            stored.add_comparison(asked, compared(asked))
+            stored.add_comparison(asked, vr.compare(**asked, jobs=1))
             print(f"  {time.process_time() - start:.1f} CPU seconds", flush=True)
     if needs_curve(module) and ((again and only in CURVE) or CURVE not in stored):
         stored.add_curve(bound_curve(module.PAPER.optimiser))

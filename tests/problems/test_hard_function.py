@@ -2,11 +2,8 @@
 
 import numpy as np
 import pytest
-from entrants import tasks_of
 
 import verify_rates as vr
-from verify_rates._job.compare.theory.hard_tasks import make_hard_twin
-from verify_rates._job.guarantees.forced import constants_within_bounds
 
 OPTIONS = [
     {"n": 4, "zeta2_star": 0.5},
@@ -45,15 +42,3 @@ def test_a_workers_value_has_its_gradient(options):
 def test_a_bad_option_is_refused(options):
     with pytest.raises(vr.UsageError):
         vr.get_problem(f"hard({options})")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("spec", ["logistic(lam=0.02, batch=16)", "nonconvex_logistic(lam=0.02, batch=16)"])
-def test_the_twin_of_the_data_lies_in_their_class(spec):
-    (task,) = tasks_of(spec)
-    twin = make_hard_twin(task, constants_within_bounds(task, 1)).values
-    for letter in task.values.keys() - {"G0"}:
-        assert twin[letter] <= task.values[letter] * (1 + 1e-9)
-    assert twin.get("mu") == task.values.get("mu")
-    start = "D" if task.convex else "F0"
-    assert twin[start] == pytest.approx(task.values[start])

@@ -57,5 +57,5 @@ def _list_figures(result: Comparison | Guarantees, race: Race) -> Iterator[tuple
     if isinstance(result, Comparison):
         if not result.over and any("forced" in record.checked.costs for record in race.records):
             yield "The worst case", result.plot(bands=True)
-        if any(study.gap or study.exponents for study in result.studies):
+        if any(study.gap for study in result.studies):
             yield "The gap to the bounds", result.plot_gap()

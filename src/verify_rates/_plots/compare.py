@@ -67,7 +67,7 @@ def draw(
             is_gap = part == "gap"
             figure = gap_figure(result, width) if is_gap else choices_figure(*_find_network(result, at), width, start)
             titles = list(dict.fromkeys(study.title for study in result.studies))
-            canvas.save(figure, path, path and without_traces(result.to_dict()), titles)  # now with the gap
+            canvas.save(figure, path, data, titles)
         return figure
     with canvas.house_style():
         if part == "errors":

@@ -13,7 +13,6 @@ import verify_rates as vr
 from verify_rates._arguments import userfile
 from verify_rates._job.compare.answer.comparison import long_text
 from verify_rates._job.compare.answer.result import Basis
-from verify_rates._job.compare.theory import exponents
 from verify_rates._job.tuning.runs import runner
 from verify_rates.cli import main
 
@@ -41,14 +40,12 @@ def run(line):
 
 
 @pytest.fixture
-def one_probe(monkeypatch, tmp_path):
-    """Only the cheapest exponent."""
-    monkeypatch.setattr(exponents, "PROBES", [probe for probe in exponents.PROBES if probe.symbol == "L/mu"])
+def in_a_folder(monkeypatch, tmp_path):
     monkeypatch.chdir(tmp_path)
 
 
 @pytest.mark.slow
-def test_the_seconds_are_the_steps_of_the_theorem_at_the_pace_of_the_time_line(one_probe):
+def test_the_seconds_are_the_steps_of_the_theorem_at_the_pace_of_the_time_line(in_a_folder):
     result = vr.compare("gd", **SMALL, collective="ring", accumulate=1)
     (study,) = result.studies
     assert result.ok and study.basis is Basis.THEOREM
@@ -60,8 +57,6 @@ def test_the_seconds_are_the_steps_of_the_theorem_at_the_pace_of_the_time_line(o
     assert steps == pytest.approx([round(steps[0])] * 2)
     point = study.points[1]
     assert point.forced <= point.bound
-    # The bound is on the mean, which is 0.007 after its 3 steps.  The few seeds of the hard run may need one more.
-    assert point.tuned <= point.hard < point.at_numbers + 1.5 * point.pace and point.at_numbers <= point.bound
     assert study.gap.total == pytest.approx(point.bound / point.tuned)
     run = {"steps": round(steps[0]), "measures": ["distance"], "seeds": 200}
     assert vr.simulate("gd", SMALL["problem"], {"gamma": point.gamma}, **run).values["distance"][:, -1].mean() <= 0.01
@@ -69,7 +64,7 @@ def test_the_seconds_are_the_steps_of_the_theorem_at_the_pace_of_the_time_line(o
 
 
 @pytest.mark.exhaustive
-def test_a_wrong_claim_exits_with_1_and_is_named(one_probe):
+def test_a_wrong_claim_exits_with_1_and_is_named(in_a_folder):
     Path("accelerated_draft.py").write_text(ACCELERATED)
     try:
         result = run(f"--from accelerated_draft.py --claim draft.accelerated {SMALL_OPTIONS}")
@@ -83,7 +78,7 @@ def test_a_wrong_claim_exits_with_1_and_is_named(one_probe):
 
 
 @pytest.mark.exhaustive
-def test_a_method_without_a_bound_runs_alone_and_passes_no_test(one_probe):
+def test_a_method_without_a_bound_runs_alone_and_passes_no_test(in_a_folder):
     result = vr.compare("adam", **SMALL)
     assert result.verdict == "inconclusive" and "adam has runs alone" in " ".join(str(result).split())
     assert all(math.isfinite(point.tuned) for point in result.studies[0].points)
@@ -93,7 +88,7 @@ def test_a_method_without_a_bound_runs_alone_and_passes_no_test(one_probe):
 
 
 @pytest.mark.exhaustive
-def test_an_interrupt_loses_no_finished_run(one_probe, monkeypatch):
+def test_an_interrupt_loses_no_finished_run(in_a_folder, monkeypatch):
     calls = []
     simulate = runner.simulate
 
@@ -115,7 +110,7 @@ def test_an_interrupt_loses_no_finished_run(one_probe, monkeypatch):
 
 
 @pytest.mark.exhaustive
-def test_the_command_writes_figures_data_and_theorems(one_probe):
+def test_the_command_writes_figures_data_and_theorems(in_a_folder):
     result = run(f"gd {SMALL_OPTIONS} --plot figure.svg --bounds --latex theorems.tex --html report.html --details")
     assert result.exit_code == 0, result.output
     assert result.stdout.splitlines()[-1].startswith("Wrote figure.svg, figure.gap.svg")
@@ -125,14 +120,14 @@ def test_the_command_writes_figures_data_and_theorems(one_probe):
 
 
 @pytest.mark.exhaustive
-def test_a_theorem_for_unbiased_compressors_says_so(one_probe):
+def test_a_theorem_for_unbiased_compressors_says_so(in_a_folder):
     result = vr.compare("diana", **SMALL, delta=0.5)
     assert "unbiased compressors" in result.latex() and "(1 - \\delta)" not in result.latex()
     assert "scaled rand-k" in long_text(result)
 
 
 @pytest.mark.exhaustive
-def test_a_claim_that_does_not_apply_to_the_problem_says_why(one_probe):
+def test_a_claim_that_does_not_apply_to_the_problem_says_why(in_a_folder):
     result = vr.compare(claim="proved.gd", **SMALL)
     assert "needs sigma2 = 0" in long_text(result) and "never" not in long_text(result)
 

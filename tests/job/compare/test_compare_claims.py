@@ -5,11 +5,6 @@ import math
 import pytest
 
 import verify_rates as vr
-from verify_rates._job.compare.theory.promises import Promise, measure_excess
-from verify_rates._job.tuning.question.task import Task
-from verify_rates._job.tuning.runs.runner import Runner
-from verify_rates.problems import get_problem
-from verify_rates.solvers.method import get_method
 from verify_rates.theory._time_complexity.claim_law import law_of_claim
 from verify_rates.theory.claims import claims
 
@@ -74,17 +69,6 @@ def test_a_letter_that_only_names_a_hyper_parameter_takes_its_value():
 def test_a_condition_that_the_search_could_miss_is_refused(when, why):
     with pytest.raises(vr.Unsupported, match=why):
         law_of_claim(claim("2*F0/(gamma*N)", *when))
-
-
-@pytest.mark.slow
-def test_runs_measure_the_averaged_iterate():
-    """On this parabola the first step lands at the minimiser, so the average of N iterates is x0/N."""
-    task = Task(get_problem("quadratic(n=1, d=1, L=1, mu=1)"), convex=True, target=1e-4)
-    runner = Runner(get_method("gd"), "distance", "average_iterate")
-    eps = runner.eps(task)
-    assert runner.run_to_accuracy(task, {}, 1.0, eps, 200, fresh=False).steps == pytest.approx(100, abs=2)
-    assert measure_excess(runner, task, {}, eps, Promise(1.0, 50)) == pytest.approx(4)
-    assert measure_excess(runner, task, {}, eps, Promise(1.0, 100)) == 0
 
 
 @pytest.mark.thinned(1)

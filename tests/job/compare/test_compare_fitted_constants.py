@@ -8,9 +8,8 @@ import pytest
 from entrants import plan_of
 
 import verify_rates as vr
-from verify_rates._job.compare.theory.band import FITTED
-from verify_rates._job.compare.theory.bounds import find_bound
-from verify_rates._job.compare.theory.worst_case import WorstCase
+from verify_rates._job.compare.proofs.band import FITTED, Band
+from verify_rates._job.compare.proofs.prover import Prover
 from verify_rates._job.guarantees import assumptions
 from verify_rates._job.guarantees.premises.certificate import Premises
 from verify_rates._job.pricing.axes import make_axes
@@ -21,7 +20,6 @@ from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates.problems import get_problem
 from verify_rates.proofs_check.checker import Refused
-from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov import checker_gate
 from verify_rates.theory._lyapunov.to_target import ToTarget
@@ -42,22 +40,13 @@ def task_of(convex, L=1):
     return Task(get_problem("hard", n=4, d=8, L=L, mu=0.1 * L, **noise), convex, target=0.02)
 
 
-@cache
-def worst_case_of(method, convex, L=1):
-    entrant = Entrant.of(read_entry(method), task_of(convex, L), PLAN, kept_of(method, convex, L))
-    bounded = find_bound(replace(entrant, sgd_cache=kept_of("gd", convex, L)), [])
-    return bounded, WorstCase(bounded)
-
-
-@cache
-def kept_of(*_):
-    return Kept()
-
-
-def best_on(link, bounded, worst_case):
-    lattice = bounded.search_space(link)
-    bound = worst_case.find_upper_edge(link, lattice.mildest)
-    return bound, lattice.seconds(bound.choice, bound.promise.steps)
+def band_of(method, task, plan=PLAN, link=0):
+    """Return the band on one network, with its bound and its proved and forced seconds."""
+    axis = replace(plan.axes[0], values=plan.axes[0].values[link : link + 1])
+    entrant = Entrant.of(read_entry(method), task, replace(plan, axes=(axis,)))
+    band = Band(entrant, {axis.links[0]: entrant.mildest})
+    ((link, bound),) = band.bounds.items()
+    return band, bound, band._prover.seconds(link, bound), band._forced.seconds(link, bound)
 
 
 @pytest.mark.parametrize("L", [1e-3, 1, 1e3])
@@ -75,20 +64,15 @@ def test_short_steps_of_sgd_get_the_constants_of_the_descent_lemma(L):
 def test_the_finer_search_needs_no_more_steps_than_guarantee(method, convex):
     problem = "hard(n=4, d=8, sigma2=2, zeta2_star=1, zeta2_sup=2)" if convex else f"{SIGMOID[:-1]}, n=4)"
     task = Task(get_problem(problem), convex, target=0.1)
-    bounded = find_bound(Entrant.of(read_entry(method), task, PLAN), [])
-    bound, _ = best_on(PLAN.links[1], bounded, WorstCase(bounded))
+    _, bound, _, _ = band_of(method, task, link=1)
     run = {"accumulate": bound.choice[BATCHES], "measure": task.measure, "target": 0.1, "seeds": 1}
     checked = vr.guarantee(vr.Experiment(method, problem, **run), tune=False)
-    assert checked.time_to()["proved_steps"] / 3 < bound.promise.steps <= checked.time_to()["proved_steps"]
+    assert checked.time_to()["proved_steps"] / 3 < bound.steps <= checked.time_to()["proved_steps"]
 
 
 @pytest.mark.parametrize(("convex", "L"), [(True, 1), (False, 1), (True, 1e3), (False, 1e-3)])
 def test_the_band_of_sgd_nearly_closes(convex, L):
-    bounded, worst_case = worst_case_of("gd", convex, L)
-    link = PLAN.links[0]
-    bound, seconds = best_on(link, bounded, worst_case)
-    worst_case.search_lower_edge(link, bound)
-    forced = worst_case.lower_edge(link, bound)
+    *_, seconds, forced = band_of("gd", task_of(convex, L))
     assert forced <= seconds < 1.5 * forced
 
 
@@ -96,11 +80,8 @@ def test_the_band_of_sgd_nearly_closes(convex, L):
 @pytest.mark.parametrize("convex", [True, False])
 @pytest.mark.parametrize("method", ["local_sgd(H=64)", "delayed_sgd(tau=16)"])
 def test_long_rounds_and_delays_are_fitted_and_stay_above_what_is_forced(method, convex):
-    bounded, worst_case = worst_case_of(method, convex)
-    link = PLAN.links[1]
-    bound, seconds = best_on(link, bounded, worst_case)
-    worst_case.search_lower_edge(link, bound)
-    assert worst_case.has_fitted_constants and worst_case.lower_edge(link, bound) <= seconds
+    _, bound, seconds, forced = band_of(method, task_of(convex), link=1)
+    assert bound.rate and forced <= seconds
 
 
 def test_a_fit_that_the_checker_refuses_leaves_the_theorem_as_it_is(monkeypatch):
@@ -108,11 +89,9 @@ def test_a_fit_that_the_checker_refuses_leaves_the_theorem_as_it_is(monkeypatch)
         raise Refused("planted")
 
     monkeypatch.setattr(checker_gate, "accepted", refusing)
-    bounded = find_bound(Entrant.of(read_entry("gd"), task_of(False), PLAN), [])
-    worst_case = WorstCase(bounded)
-    bound, _ = best_on(PLAN.links[0], bounded, worst_case)
-    of_law = bounded.tester.promise(bounded.entrant.task.values, bound.choice, worst_case.eps)
-    assert not worst_case.has_fitted_constants and bound.promise.steps == of_law.steps
+    band, bound, _, _ = band_of("gd", task_of(False))
+    of_law = band.stated.law.promise(band.stated.symbols_at(bound.choice), 0.02 * task_of(False).first_gradient)
+    assert bound.rate is None and bound.steps == of_law.steps
 
 
 @pytest.mark.exhaustive
@@ -131,39 +110,33 @@ def test_the_proved_time_of_sgd_on_the_nonconvex_task_is_near_the_forced_one():
 
 
 def test_a_network_takes_the_better_bound_of_another_one(monkeypatch):
-    bounded, worst_case = worst_case_of("gd", True)
+    prover = Prover(entrant := Entrant.of(read_entry("gd"), task_of(True), PLAN), None, any_delta=False)
     fast, slow = PLAN.links
-    mildest = bounded.search_space(fast).mildest
-    good = worst_case.find_upper_edge(slow, mildest)
-    poor = good._replace(promise=good.promise._replace(steps=1000 * good.promise.steps))
-    monkeypatch.setattr(worst_case, "find_upper_edge", lambda link, _: poor if link == fast else good)
-    bounds = worst_case.find_upper_edges({fast: mildest, slow: mildest})
-    assert bounds[fast].promise == bounds[slow].promise == good.promise
+    good = prover.prove(entrant.mildest)
+    poor = good._replace(steps=1000 * good.steps)
+    monkeypatch.setattr(prover, "_search", lambda space, _: poor if space.link == fast else good)
+    bounds = prover.find_fastest(dict.fromkeys(PLAN.links, entrant.mildest))
+    assert bounds[fast] is bounds[slow] is good
 
 
 @pytest.mark.exhaustive(in_ci=["gd-logistic", "gd-ridge"])
 @pytest.mark.parametrize(("method", "loss"), [("gd", "logistic"), ("local_sgd(H=16)", "logistic"), ("gd", "ridge")])
 def test_minibatches_of_a_convex_loss_get_the_noise_at_the_minimiser(method, loss, monkeypatch):
     task, plan = Task(get_problem(loss, lam=0.01, n=4, batch=8), True, target=0.01), replace(PLAN, batches=(1,))
-    bounded = find_bound(Entrant.of(read_entry(method), task, plan, Kept()), [])
-    worst_case, link = WorstCase(bounded), plan.links[0]
-    bound, seconds = best_on(link, bounded, worst_case)
-    worst_case.search_lower_edge(link, bound)
-    assert worst_case.lower_edge(link, bound) <= seconds < math.inf
+    *_, seconds, forced = band_of(method, task, plan)
+    assert forced <= seconds < math.inf
     if loss == "logistic":  # ridge has no bounded variance to compare with
         monkeypatch.setattr(assumptions, "noise_at_minimiser", lambda _: None)
-        bounded = find_bound(Entrant.of(read_entry(method), task, plan, Kept()), [])
-        assert 3 * seconds < best_on(link, bounded, WorstCase(bounded))[1]
+        assert 3 * seconds < band_of(method, task, plan)[2]
 
 
 @pytest.mark.exhaustive
 def test_local_steps_are_proved_about_as_fast_as_guarantee_proves_them():
     """As one sum, they take four times as long, and fall behind SGD."""
     problem, plan = get_problem("logistic", lam=0.01, n=8, batch=8), replace(PLAN, batches=(1,))
-    bounded = find_bound(Entrant.of(read_entry("local_sgd(H=16)"), Task(problem, True, target=0.1), plan, Kept()), [])
-    bound, _ = best_on(plan.links[0], bounded, WorstCase(bounded))
+    _, bound, _, _ = band_of("local_sgd(H=16)", Task(problem, True, target=0.1), plan)
     run = vr.simulate("local_sgd", problem, {"H": 16, "gamma": 1.3}, steps=64, measures="distance", engine="numpy")
-    assert bound.promise.steps <= 1.5 * vr.guarantee(run).time_to(0.1)["proved_steps"]
+    assert bound.steps <= 1.5 * vr.guarantee(run).time_to(0.1)["proved_steps"]
 
 
 @pytest.mark.exhaustive
@@ -174,10 +147,9 @@ def test_delays_that_vary_are_fitted(monkeypatch):
     )
     plan = replace(PLAN, batches=(1,), any_delays=True)
     task = Task(get_problem("logistic", lam=0.1, n=4), convex=True, target=0.1)
-    bounded = find_bound(Entrant.of(read_entry("dd_ef_sgd(tau=3, compressor=topk:50%)"), task, plan), [])
-    worst_case = WorstCase(bounded)
-    best_on(plan.links[0], bounded, worst_case)
-    assert bounded.formula.theorem.problem["delays"] == "any" and worst_case.has_fitted_constants
+    entrant = Entrant.of(read_entry("dd_ef_sgd(tau=3, compressor=topk:50%)"), task, plan)
+    band = Band(entrant, dict.fromkeys(plan.links, entrant.mildest), any_delta=True)
+    assert band.stated.law.theorem.problem["delays"] == "any" and band.bounds[plan.links[0]].rate
     assert tested and all("delays" in Premises.of(rate).problem["picked"] for rate in tested)
 
 
@@ -198,10 +170,8 @@ SIGMOID = "sigmoid(data=digits_squares, lam=5e-5, batch=8, shards=label)"
 def test_no_bound_of_the_former_search_has_risen(method, problem, target, released_steps):
     """The steps are those of 1.10.0."""
     plan, task = replace(PLAN, batches=(1,)), Task(get_problem(problem, n=4), problem != SIGMOID, target)
-    entrant = Entrant.of(read_entry(method), task, plan, Kept())
-    bounded = find_bound(entrant, [entrant.mildest])
-    bound, _ = best_on(plan.links[1], bounded, WorstCase(bounded))
-    assert bound.promise.steps <= released_steps
+    _, bound, _, _ = band_of(method, task, plan, link=1)
+    assert bound.steps <= released_steps
 
 
 @pytest.mark.exhaustive

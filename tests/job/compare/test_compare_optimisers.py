@@ -170,7 +170,7 @@ def test_signs_and_clipping_are_bounded_in_the_measure_that_suits_them(step, say
     assert study.basis is basis and says in study.bound_accuracy
     if step is sign_descent:  # a theorem converts the share of the square, and `guarantee`'s search keeps it
         assert ("is 50 %" if basis is Basis.THEOREM else "is 25 %") in study.bound_accuracy
-    assert not study.objections and point.data <= point.bound < math.inf
+    assert not study.objections and point.tuned <= point.bound < math.inf
 
 
 @pytest.mark.exhaustive
@@ -201,7 +201,7 @@ def test_local_steps_with_weights_get_their_theorem():
     study, _ = study_of((method, {"r": 0.5}), problem=NONCONVEX, target=0.25, prove=True, formula_seconds=30)
     point = study.points[0]
     assert study.basis is Basis.THEOREM and "**H" in study.statement.bound
-    assert study.is_tested and not study.objections and point.data <= point.bound < math.inf
+    assert study.is_tested and not study.objections and point.tuned <= point.bound < math.inf
 
 
 @pytest.mark.exhaustive

@@ -1,7 +1,6 @@
 """The three answers of ``compare``: each method runs as itself, is predicted, and has its worst case as a band."""
 
 import math
-import pickle
 from typing import NamedTuple
 
 import networkx as nx
@@ -11,7 +10,6 @@ import pytest
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison, long_text
 from verify_rates._job.guarantees.proofs import cache
-from verify_rates._job.tuning.runs import runner
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._quadratic.prediction import Forecast, Prediction
@@ -176,11 +174,6 @@ def test_never_is_not_said_of_a_run_that_was_cut():
     assert math.isnan(first_point(result).tuned) and "cut at 400,000 steps" in " ".join(long_text(result).split())
 
 
-def test_the_hard_function_starts_as_far_away_as_the_data():
-    result = vr.compare("gd", problem="logistic(lam=0.02)", data=with_a_large_column(1, 150), latency="10ms", seeds=3)
-    assert first_point(result).hard >= first_point(result).data
-
-
 @pytest.mark.exhaustive
 def test_a_clipped_step_that_is_far_too_long_is_no_floor():
     problem = "logistic(data=digits_squares, lam=0.0002, batch=8)"
@@ -220,16 +213,6 @@ def test_a_graph_gets_no_kept_runs_of_another(tmp_path):
 def test_problems_of_one_name_are_told_apart():
     result = runs("gd", problem=["hard(sigma2=0.01)", "hard(sigma2=0.02)"])
     assert [study.problem for study in result.studies] == ["hard (sigma2=0.01)", "hard (sigma2=0.02)"]
-
-
-def test_runs_at_the_step_of_a_bound_are_made_only_when_they_are_read(monkeypatch):
-    result = vr.compare("gd", problem=HARD, latency="100ms")
-    with monkeypatch.context() as patch:
-        patch.setattr(runner, "simulate", None)
-        copy = pickle.loads(pickle.dumps(result))
-        assert str(copy) == str(result) and result.to_dict()["studies"][0]["points"][0]["hard"] == "nan"
-        assert result.studies[0].gap.total > 1  # its factors are those of times that are known
-    assert result.studies[0].points[0].hard == result.to_dict()["studies"][0]["points"][0]["hard"] > 0
 
 
 @pytest.mark.exhaustive(in_ci=["saef(P=20, beta=0)-options0"])

@@ -14,7 +14,7 @@ from screen import assert_fits_a_screen, assert_fits_the_columns
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison, long_text
-from verify_rates._job.compare.answer.result import Basis, Facts, Pending, Point, Statement, Study, Tuning
+from verify_rates._job.compare.answer.result import Basis, Facts, Point, Statement, Study, Tuning
 from verify_rates.cli import main
 
 RELEASED = Path(__file__).resolve().parents[2] / "data" / "released"
@@ -279,13 +279,12 @@ def test_the_latex_explains_the_mixing_matrix_only_for_a_theorem_with_one(limit,
     assert ("mixing matrix" in str(result.latex())) == is_gossip
 
 
-def with_pending_gap():
-    """Reading its gap fails the test."""
-    return comparison(study("<b>A</b> $x^$", [10, 20], gap=Pending(pytest.fail, None)), study("B", [5, 40]))
+def with_markup():
+    return comparison(study("<b>A</b> $x^$", [10, 20]), study("B", [5, 40]))
 
 
-def test_a_notebook_folds_the_details_and_makes_no_runs():
-    answer, folded = with_pending_gap()._repr_html_().split("<details>")
+def test_a_notebook_folds_the_details():
+    answer, folded = with_markup()._repr_html_().split("<details>")
     assert "B is 2.0 times faster at latency=1s" in answer and "Notes:" not in answer and "Notes:" in folded
     assert "<b>A" not in answer + folded and "<td>B</td><td>5*</td><td>40 (2.0)</td></tr>" in answer
 
@@ -331,7 +330,7 @@ def test_the_bands_are_drawn_on_request_and_in_the_report(stored, tmp_path):
 
 @pytest.mark.slow
 def test_the_report_makes_no_runs_loads_nothing_and_keeps_names_as_text(tmp_path):
-    page = vr.write_html(with_pending_gap(), tmp_path / "report.html").read_text(encoding="utf-8")
+    page = vr.write_html(with_markup(), tmp_path / "report.html").read_text(encoding="utf-8")
     assert "B is 2.0 times faster" in re.search("<h1>(.*)</h1>", page)[1]
     assert "&lt;b&gt;A&lt;/b&gt; $x^$" in page and "<b>" not in page
     assert re.findall(r'(?:src|href)="(\w+)', page) == ["data"]

@@ -10,8 +10,7 @@ from entrants import plan_of, tasks_of
 
 import verify_rates as vr
 from verify_rates._job.compare import deco_bound
-from verify_rates._job.compare.theory.bounded_method import BoundedMethod
-from verify_rates._job.compare.theory.worst_case import NO_PROMISE
+from verify_rates._job.compare.proofs.prover import Proved, Prover
 from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.bandwidth_trace import read_recording
 from verify_rates._job.pricing.network import Network
@@ -211,13 +210,13 @@ def test_the_extremes_of_the_rule_cover_every_course(trace, collective):
 
 
 def test_a_changing_delay_takes_the_theorem_for_any_delays(monkeypatch):
-    monkeypatch.setattr(BoundedMethod, "prove", lambda *_: NO_PROMISE)  # that takes a minute
+    monkeypatch.setattr(Prover, "prove", lambda _, choice: Proved(choice))  # that takes a minute
     entrant = subject_on(WAVY, "deco_sgd(every=1)", AdaptiveDeco)
     band = deco_bound._band_at(entrant, 1, deco_bound._extremes_within(entrant, 1, steps=100))
-    (bound,) = band._bounds.values()
+    (bound,) = band.bounds.values()
     delays, deltas = entrant.delays_and_deltas(1, 100)
     assert (bound.choice["tau"], bound.choice["delta"]) == (delays.max(), deltas.min())
-    assert "delays" in band._bounded.formula.theorem.problem and np.isfinite(band.proved_steps)
+    assert "delays" in band.stated.law.theorem.problem and np.isfinite(bound.steps)
 
 
 def test_a_run_of_the_controller_applies_every_message_once():

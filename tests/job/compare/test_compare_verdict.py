@@ -6,14 +6,12 @@ from contextlib import suppress
 import numpy as np
 import pytest
 from entrants import plan_of
-from planted import FAULTS, TRUE, Planted
+from planted import TRUE, Planted
 
 import verify_rates as vr
-from verify_rates._job.compare.answer.result import Growth, Outcome
-from verify_rates._job.compare.theory import exponents
-from verify_rates._job.compare.theory.bounded_method import BoundedMethod
-from verify_rates._job.compare.theory.promises import Promise, measure_excess
-from verify_rates._job.compare.theory.verdict import find_verdict
+from verify_rates._job.compare.answer.result import Outcome
+from verify_rates._job.compare.proofs import verdict
+from verify_rates._job.compare.proofs.stated import StatedBound
 from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.messages import Messages
 from verify_rates._job.pricing.network import Network
@@ -31,23 +29,17 @@ from verify_rates._job.tuning.runs.step_size_search import (
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers.method import get_method
+from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._time_complexity.claim_law import law_of_claim
-from verify_rates.theory._time_complexity.law import Law
 from verify_rates.theory.claims import claims
 
 NOISY = {"noise": True, "per_worker": True}
 
 
-def subject_with(law, convex=True):
+def verdict_of(law, convex=True):
     task = Task(get_problem("hard(sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)"), convex, 0.05)
     plan = plan_of(make_axes("100ms", None, None), Network.read({"compute": "10ms", "size": "50MB"}))
-    entry = Entry(law.method, {})
-    return BoundedMethod(Entrant.of(entry, task, plan), {}, law)
-
-
-def verdict_of(law, convex=True):
-    entrant = subject_with(law, convex)
-    return find_verdict(entrant, [])
+    return verdict._by_search(StatedBound(Entrant.of(Entry(law.method, {}), task, plan), law, {}, {}))
 
 
 def asked(claim, *methods, problem="hard(sigma2=0.01)"):
@@ -117,21 +109,21 @@ def test_no_baseline_vouches_for_a_claim_that_was_not_tested():
 
 
 @pytest.mark.slow
-def test_a_bound_of_a_nonlinear_step_is_held_against_sampled_runs():
-    found = verdict_of(Law.from_text("adam", "D*(1 - gamma*mu)**k", "1/L"))
-    assert found.outcome is Outcome.CONTRADICTED and "times the bound on the hard function" in found.sentence
+def test_a_claim_on_a_nonlinear_step_is_held_against_runs():
+    claim = claim_of("adam", "V0*(1 - gamma*mu)**N", ("gamma <= 1/L",), vr.Setting(**NOISY))
+    (study,) = asked(claim, problem="hard(d=3, mu=0.3)").studies
+    assert study.outcome is Outcome.CONTRADICTED and study.finding.startswith("on a hard function")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("fault", "letter", "claimed", "true"),
-    [("law with sqrt(tau)", "tau", 0.5, 1), ("law without drift", "zeta2", 0, 0.5), ("law with 1/n^2", "n", -2, -1)],
-)
-def test_the_exponents_of_tuned_runs_are_measured(fault, letter, claimed, true, monkeypatch):
-    monkeypatch.setattr(exponents, "PROBES", [probe for probe in exponents.PROBES if probe.symbol == letter][:1])
-    (exponent,) = exponents.measure_exponents(subject_with(FAULTS[fault].law()).tester, convex=True, drifts=True)
-    assert exponent.growth is Growth.STEEPER
-    assert (exponent.bound, exponent.measured) == pytest.approx((claimed, true), abs=0.2)
+@pytest.mark.parametrize("problem", ["quadratic(d=4, mu=0.3)", "sigmoid(n=4, samples=80, lam=0.01)"])
+@pytest.mark.parametrize(("factor", "outcome"), [(1, Outcome.CONSISTENT), (0.01, Outcome.CONTRADICTED)])
+def test_a_bound_without_a_theorem_is_held_against_runs(problem, factor, outcome, monkeypatch):
+    bound = Rate.bound
+    monkeypatch.setattr(Rate, "bound", lambda *arguments, **options: factor * bound(*arguments, **options))
+    options = {"latency": "100ms", "seeds": 3, "formula_seconds": 0, "engine": "numpy"}
+    (study,) = vr.compare("nesterov(beta=0.1, lr=0.2/L)", problem=problem, **options).studies
+    assert study.statement is None and study.outcome is outcome
 
 
 @pytest.mark.exhaustive
@@ -142,18 +134,6 @@ def test_no_true_claim_of_the_catalogue_is_contradicted():
             if claim.expect == "holds" and law_of_claim(claim):
                 verdicts[claim.id] = vr.compare(claim=claim, latency="100ms").verdict
     assert len(verdicts) >= 12 and [name for name, verdict in verdicts.items() if verdict == "disagrees"] == []
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("share", "is_above"), [(1, False), (0.5, True)])
-def test_noise_alone_puts_no_run_above_an_exact_bound(share, is_above):
-    """The bound is a share of the stationary error of SGD, so half of all means lie above the exact one."""
-    task = Task(get_problem("hard(mu=1, sigma2=1)"), convex=True, target=0.1)
-    gamma = 0.5
-    exact = gamma / (4 * (2 - gamma))
-    runners = [Runner(get_method("gd"), "distance", "last", seed=seed) for seed in range(10)]
-    excesses = [measure_excess(runner, task, {}, share * exact, Promise(gamma, 60)) for runner in runners]
-    assert [multiple > 1 for multiple in excesses] == [is_above] * 10
 
 
 def curve_of(errors):

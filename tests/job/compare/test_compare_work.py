@@ -2,15 +2,13 @@
 
 import gc
 import json
-import shutil
-from typing import NamedTuple
 
 import numpy as np
 import pytest
 
 import verify_rates as vr
 from verify_rates._job.compare import work
-from verify_rates._job.compare.theory import bounds, verdict
+from verify_rates._job.compare.proofs import stated, verdict
 from verify_rates._job.pricing.number_formats import format_number
 from verify_rates._job.tuning.runs import runner
 from verify_rates._support.garbage import collected_rarely
@@ -18,7 +16,6 @@ from verify_rates._work.time_left import Estimate, Log, followed
 from verify_rates.errors import Unsupported
 from verify_rates.problems._data.datasets import _of_scikit_learn
 from verify_rates.solvers._engine import engine_choice
-from verify_rates.solvers.method import Method
 
 SMALL = {"problem": "quadratic(d=2, mu=0.5)", "latency": "10ms", "accumulate": 1}
 
@@ -37,33 +34,20 @@ def planned(monkeypatch, methods, **options):
     return plan.value.args
 
 
-def method_without_a_file():
-    class State(NamedTuple):
-        x: vr.Shared
-
-    class Hyper(NamedTuple):
-        gamma: float
-
-    def halved(s, w, h, t):
-        return State(s.x - h.gamma / 2 * vr.mean(w, vr.grad(w, s.x)))
-
-    return Method("halved", halved, State, Hyper)
+@pytest.mark.slow
+@pytest.mark.parametrize(("jobs", "processes"), [(1, 1), (2, 2), (8, 2)])
+def test_each_method_is_one_piece_of_work(monkeypatch, jobs, processes):
+    pieces, used = planned(monkeypatch, ["gd", "local_sgd"], jobs=jobs)
+    assert len(pieces) == 2 and used == processes
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("options", "ahead", "processes"),
-    [
-        ({"jobs": 1}, [], 1),
-        ({"jobs": 2}, [], 2),
-        ({"jobs": 2, "predict_only": True}, [], 2),
-        ({"jobs": 3, "engine": "numpy"}, ["_prove"], 3),
-        ({"jobs": 8, "engine": "numpy", "prove": False}, [], 2),
-    ],
-)
-def test_only_needed_work_is_done_ahead(monkeypatch, options, ahead, processes):
-    (*first, _, _), used = planned(monkeypatch, ["gd", "local_sgd"], **options)
-    assert [getattr(piece, "func", piece).__name__ for piece in first] == ahead and used == processes
+def test_a_study_logs_all_its_stages(monkeypatch):
+    (study,), _ = planned(monkeypatch, "local_sgd(H=2)", jobs=1, engine="numpy")
+    log = study.args[1]
+    with followed([log]):
+        assert study()[0].finding
+        assert len(log.begun()) == log.stages
 
 
 def test_sgd_comes_first_and_then_the_longest_study(monkeypatch):
@@ -97,32 +81,9 @@ def test_the_verdict_on_a_stored_theorem_needs_no_search(monkeypatch):
 @pytest.mark.parametrize("method", ["gd", "local_sgd"])
 def test_a_stored_verdict_is_that_of_a_new_search(monkeypatch, method):
     (study,), _ = planned(monkeypatch, method, jobs=1)
-    bounded = bounds.find_bound(study.args[0], [])
+    bounded = stated.find_stated_bound(study.args[0], [])
     outcome, sentence, _ = json.loads(verdict.STORED.read_text())[verdict.verdict_key(bounded)]
     assert verdict.search_counterexample(bounded)[:2] == [outcome, sentence], "run make verdicts"
-
-
-@pytest.mark.slow
-def test_a_study_reads_the_verdict_that_was_found_ahead_and_logs_all_its_stages(monkeypatch):
-    (prove, study, _), _ = planned(monkeypatch, ["local_sgd(H=2)", "local_sgd(H=4)"], jobs=3, engine="numpy")
-    prove()
-    monkeypatch.setattr(verdict, "examine", None)
-    log = study.args[1]
-    with followed([log]):
-        assert study()[0].finding
-        assert len(log.begun()) == log.stages
-
-
-@pytest.mark.exhaustive
-def test_a_theorem_that_is_searched_beside_the_runs_gives_the_same_answer(tmp_path, monkeypatch, caplog):
-    method = method_without_a_file()
-    alone = vr.compare(method, **SMALL)
-    shutil.rmtree(tmp_path / "kept")
-    with monkeypatch.context() as here:
-        here.setattr(bounds, "law_for", None)
-        shared = vr.compare(method, **SMALL, jobs=2)
-    assert shared.studies[0].statement and not caplog.records
-    assert shared.to_json() == alone.to_json()
 
 
 @pytest.mark.slow

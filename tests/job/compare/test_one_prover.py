@@ -52,6 +52,38 @@ def test_compare_proves_the_time_of_guarantee(method):
     assert point.forced <= point.bound <= vr.guarantee(experiment).time_to()["proved_seconds"] * (1 + 1e-9)
 
 
+def test_both_prove_the_same_time_at_the_mildest_values_with_their_best_batch():
+    """The runs choose long rounds and one batch, whose bound is slower."""
+    link = {"latency": "100ms", "bandwidth": "1Gbit/s"}
+    asked = {"problem": "logistic(data=digits, lam=0.01, batch=8)", "workers": 4, "network": link}
+    (point,) = vr.compare("local_sgd(H=[1, 16])", accumulate="1,4", seeds=3, **asked).studies[0].points
+    rows = vr.guarantee("local_sgd", over={"H": [1, 16], "accumulate": [1, 4]}, tune=False, **asked).to_frame()
+    assert (point.tuned_settings, point.tuned_batches) == ({"H": 16}, 1)
+    assert (point.settings, point.batches) == ({"H": 1}, 4)
+    assert point.bound == pytest.approx(rows["proved_seconds"].min())
+
+
+def test_both_give_the_same_explanation():
+    experiment = vr.Experiment("gd", QUADRATIC.format(0), **TASK | {"measure": "function_gap", "target": 0.01})
+    result = compared(experiment)
+    (explanation,) = result.explain().values()
+    (point,) = result.studies[0].points
+    assert explanation.proved_rounds == pytest.approx(point.bound / point.pace)
+    assert explanation.causes == vr.guarantee(experiment).explain().causes
+    with pytest.raises(vr.Unsupported, match="stored comparison"):
+        vr.Comparison.from_dict(result.to_dict()).explain()
+
+
+def test_reading_a_comparison_starts_no_run_and_no_proof(monkeypatch, tmp_path):
+    result = compared(vr.Experiment("gd", QUADRATIC.format(0), **TASK))
+    monkeypatch.setattr("verify_rates.solvers._engine.run.run_on", None)
+    monkeypatch.setattr("verify_rates._job.guarantees.proofs.cache._recall_or_search", None)
+    assert result.to_frame()["proved_seconds"].notna().all() and result.to_csv(tmp_path / "rows.csv").exists()
+    assert all([str(result), result.details(), result.latex(), result.to_json()])
+    assert all(draw().axes for draw in (result.plot, result.plot_errors, result.plot_gap))
+    assert vr.write_html(result, tmp_path / "report.html").exists()
+
+
 @pytest.mark.parametrize(
     ("method", "options", "plant", "named"),
     [

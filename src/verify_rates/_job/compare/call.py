@@ -3,7 +3,7 @@
 - ``reading`` turns them into one question on each problem.  The methods become ``Entry`` objects, the problems ``Task``
   objects, and the search over what is open one ``Plan`` (``tuning/question/``).
 - Each method on each problem is an ``Entrant``.  ``compute_studies`` predicts and tunes the runs (``tuning/``), and
-  computes the worst case (``theory/``).  That gives one ``Study`` of seconds for each range of
+  asks ``guarantee`` for the proofs (``proofs/``).  That gives one ``Study`` of seconds for each range of
   networks.
 - The studies join into a ``Comparison``, which words the answer (``answer/``).
 """
@@ -13,7 +13,7 @@ import math
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from functools import cache, partial
+from functools import partial
 from typing import cast
 
 from joblib import cpu_count
@@ -21,11 +21,10 @@ from joblib import cpu_count
 from verify_rates._job.compare.advice import advise_on_comparison
 from verify_rates._job.compare.answer.comparison import Comparison
 from verify_rates._job.compare.answer.doubts import with_notes
-from verify_rates._job.compare.answer.result import Study
+from verify_rates._job.compare.answer.result import Pending, Study
 from verify_rates._job.compare.maps import MapMaker
 from verify_rates._job.compare.reading import read_call
-from verify_rates._job.compare.repetition import with_experiments
-from verify_rates._job.compare.theory.gap import add_pending_gap
+from verify_rates._job.compare.repetition import explain_bounds, with_experiments
 from verify_rates._job.compare.trace_comparison import check_trace_options, compute_studies_on_trace
 from verify_rates._job.compare.work import compute_studies, warn_of_long_training
 from verify_rates._job.experiment.record import USUAL_TARGET, Experiment, choose
@@ -77,7 +76,7 @@ from verify_rates.theory._timeline.participation.rule import PARTICIPATION
 from verify_rates.theory.claims import Claim
 
 with later():
-    from verify_rates._job.compare.theory.bounds import find_bound
+    from verify_rates._job.compare.proofs.stated import find_stated_bound
 
 BUDGET = 256  # steps of the first method; the loss that it has then is the target of a training
 BATCHES_OF_A_TRAINING = (1, 2, 4, 8, 16)  # a model really computes each batch
@@ -313,7 +312,7 @@ def compare(
     entrants = [make_entrant(entry, task, plan) for task, entry in itertools.product(tasks, entries)]
     for entrant in entrants:
         if entrant.entry.claim_on(entrant.task):  # one that cannot be drawn is refused before the runs
-            find_bound(entrant, [entrant.mildest])
+            find_stated_bound(entrant, [entrant.mildest])
     if recording:
         results = compute_studies_on_trace(entrants, jobs, address)
     else:
@@ -343,23 +342,13 @@ def _require_bounds(*, predict_only: bool, worst_case: bool) -> None:
 
 def _assemble(entrants: Sequence[Entrant], results: Sequence[list[Study]], plan: Plan, network: str) -> Comparison:
     """Join the studies of all entrants into the comparison over the first axis, which holds that over the second."""
-    # A bound is needed again only if the user asks for its gap, and then once for both axes.
-    find_bounds = []
-    for entrant, studies in zip(entrants, results, strict=True):
-        chosen = [point.tuned_settings for point in studies[0].points]
-        find_bounds.append(cache(partial(find_bound, entrant, chosen)))
-
     comparison = None
     for index, axis in reversed(list(enumerate(plan.axes))):
         own = [with_experiments(studies[index], one, axis) for one, studies in zip(entrants, results, strict=True)]
-        on_axis = [
-            # The runs that explain a gap have fixed settings, so they say nothing about a method that adapts.
-            study if entrant.entry.adapts else add_pending_gap(study, find)
-            for entrant, study, find in zip(entrants, own, find_bounds, strict=True)
-        ]
-        comparison = Comparison(axis.name, axis.values, network, on_axis, comparison, dict(axis.fixed))
+        comparison = Comparison(axis.name, axis.values, network, own, comparison, dict(axis.fixed))
     assert comparison is not None
-    return comparison
+    explain = partial(explain_bounds, entrants, comparison.studies)
+    return replace(comparison, _explain=Pending(explain, None))
 
 
 def _default_size(tasks: list[Task]) -> str:

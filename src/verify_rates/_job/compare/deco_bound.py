@@ -14,7 +14,8 @@ from typing import NamedTuple
 
 from verify_rates._job.compare.answer.doubts import warn_of_mean_time, with_notes
 from verify_rates._job.compare.answer.result import Study
-from verify_rates._job.compare.theory.band import Band
+from verify_rates._job.compare.proofs.band import Band
+from verify_rates._job.pricing.axes import Axis
 from verify_rates._job.pricing.number_formats import format_number
 from verify_rates._job.pricing.settings import BATCHES, DELTA, Choice
 from verify_rates._job.tuning.question.entries import DELAY
@@ -45,7 +46,8 @@ def add_bound(entrant: StaticDeco, study: Study) -> Study:
     extremes = _extremes_within(entrant, batches, steps=1)
     while True:
         band = _band_at(entrant, batches, extremes)
-        steps = band.proved_steps
+        (bound,) = band.bounds.values()
+        steps = bound.steps
         if not math.isfinite(steps):
             break
         later = _extremes_within(entrant, batches, steps)
@@ -56,7 +58,7 @@ def add_bound(entrant: StaticDeco, study: Study) -> Study:
             break
         extremes = wider
 
-    study = band.add_edges(band.add_verdict(study), band.first_axis)
+    study = band.add_edges(band.add_verdict(study), _axis_at(entrant, extremes))
     if not (isinstance(entrant, AdaptiveDeco) and math.isfinite(steps)):
         return study
     followed = min(steps, MAX_FOLLOWED)
@@ -81,10 +83,14 @@ def _extremes_within(entrant: StaticDeco, batches: int, steps: float) -> Extreme
     return Extremes.of(set(zip(delays.ravel().tolist(), deltas.ravel().tolist(), strict=True)))
 
 
+def _axis_at(entrant: StaticDeco, extremes: Extremes) -> Axis:
+    (axis,) = entrant.plan.axes
+    return replace(axis, fixed={**axis.fixed, DELTA: extremes.delta})
+
+
 def _band_at(entrant: StaticDeco, batches: int, extremes: Extremes) -> Band:
     """Prove the bound of the same step with these fixed settings."""
-    plain, plan = entrant.without_rule, entrant.plan
-    axis = replace(plan.axes[0], fixed={**plan.axes[0].fixed, DELTA: extremes.delta})
+    plain, plan, axis = entrant.without_rule, entrant.plan, _axis_at(entrant, extremes)
     fixed = replace(
         plain,
         entry=replace(plain.entry, hyper={DELAY: extremes.tau}),

@@ -1,20 +1,27 @@
 """Give each measured time of a comparison the ``vr.Experiment`` whose runs repeat it."""
 
 import math
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
 from verify_rates._job.compare.answer.result import Pending, Point, Study
 from verify_rates._job.experiment.costs import Meter
-from verify_rates._job.experiment.record import Experiment
+from verify_rates._job.experiment.explained_times import Explanations
+from verify_rates._job.experiment.record import Experiment, with_own_values
 from verify_rates._job.experiment.runs import TRIAL_RATE, clock_of_runs, first_step
 from verify_rates._job.pricing.axes import Axis, Link
+from verify_rates._job.pricing.number_formats import format_settings
 from verify_rates._job.pricing.settings import BATCHES, Choice
 from verify_rates._job.tuning.cost_search import meter_of
 from verify_rates._job.tuning.question.plan import CONSTANT
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.runner import FRESH_SEED_OFFSET
+from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported
+
+with later():
+    from verify_rates._job.guarantees.job import guarantee
 
 
 class _PendingExperiment(Pending[Experiment | None]):
@@ -54,6 +61,24 @@ def _require_repeatable(entrant: Entrant, *, has_arrived: bool = True) -> None:
     }
     for reason in (reason for reason, applies in obstacles.items() if applies):
         raise Unsupported(f"an experiment that repeats {entry.label}: {reason}")
+
+
+def explain_bounds(entrants: Sequence[Entrant], studies: Sequence[Study]) -> Explanations:
+    """Return the explanations of ``guarantee``, at the values that each bound has on the middle network."""
+    found, has_problems = Explanations(), len({study.problem for study in studies}) > 1
+    for entrant, study in zip(entrants, studies, strict=True):
+        middle = len(study.points) // 2
+        point, name = study.points[middle], f"{study.title} on {study.problem}" if has_problems else study.title
+        try:
+            if study.is_claim or entrant.entry.control or not math.isfinite(point.bound):
+                raise Unsupported("no estimate of the causes, since guarantee has not proved its time")
+            choice = {**point.settings, BATCHES: point.batches}
+            asked = with_own_values(entrant.experiment_at(entrant.plan.axes[0].links[middle], choice, point.gamma))
+            name += f" with {format_settings({**point.settings, 'accumulate': point.batches})}"
+            found[name] = guarantee(asked, covered_run=False).explain()
+        except Unsupported as why:
+            found.refusals[name] = str(why)
+    return found
 
 
 def require_timed(entrant: Entrant) -> None:

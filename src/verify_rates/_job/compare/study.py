@@ -57,7 +57,7 @@ from verify_rates.solvers._worker_weights import has_weights
 
 with later():
     from verify_rates._job.compare import deco_bound
-    from verify_rates._job.compare.theory.band import Band
+    from verify_rates._job.compare.proofs.band import Band
 
 DIGITS = 4  # of the numbers in a trace
 

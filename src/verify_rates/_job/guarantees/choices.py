@@ -38,7 +38,7 @@ from verify_rates._job.guarantees.run_budget import (
     rests_on_declarations,
     within_budget,
 )
-from verify_rates._job.guarantees.tuned_bound import Bounds, learning_rate_name, tuned_bound
+from verify_rates._job.guarantees.tuned_bound import Bounds, Effort, learning_rate_name, tuned_bound
 from verify_rates._job.tuning.question.error_measures import usual_error
 from verify_rates._runs import repeated
 from verify_rates._support.lists import join_with_and
@@ -122,6 +122,15 @@ def complete_given_runs(experiment: Experiment, trial: History, *, prove: bool) 
     return choose(experiment, **chosen)
 
 
+def find_bounds(
+    experiment: Experiment, trial: History, *, last_only: bool = False, effort: Effort = Effort.ROUND_RATES
+) -> Bounds:
+    """Return the bounds that ``guarantee`` and ``compare`` time.  ``trial`` is the experiment's first step."""
+    open_names = experiment.question.open_names if experiment.question.open_rate else ()
+    question = setup_of(trial), wanted_measure(trial), share_of(trial)
+    return tuned_bound(*question, open_names=open_names, last_only=last_only, effort=effort)
+
+
 def choose_settings(
     experiment: Experiment, claim: Claim | None, *, last_only: bool, prove: bool = True, long_runs: bool = False
 ) -> Chosen:
@@ -136,10 +145,8 @@ def choose_settings(
         seeds = SEEDS if is_random(setup_of(trial)) else 1
     bounds, proposal = None, _by_claim(experiment, trial, claim) if claim else None
     if proposal is None and prove:
-        open_names = experiment.question.open_names if experiment.question.open_rate else ()
         try:
-            question = setup_of(trial), wanted_measure(trial), share_of(trial)
-            bounds = tuned_bound(*question, open_names=open_names, last_only=last_only)
+            bounds = find_bounds(experiment, trial, last_only=last_only)
             proposal = _by_bound(trial, bounds)
         except Refuted as fault:
             bounds = Bounds({}, None, None, str(fault), is_refuted=True)

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from verify_rates._job.compare.answer.result import Study
-from verify_rates._job.compare.answer.text import upper_edge
 from verify_rates._job.pricing.number_formats import format_range
 from verify_rates._pages.claim_markdown import prose
 from verify_rates._pages.experiment.calls import with_bound
@@ -63,7 +62,7 @@ def study_of(contender: Contender, stored: Stored) -> Study:
 
 
 def on_hard_functions(study: Study) -> Hard | None:
-    """The lower edge of the worst case.  Where that is unknown, it asks for runs, unless the study is a stored one."""
+    """The lower edge of the worst case.  Where that is unknown, a stored study may have runs in its place."""
     forced = [point.forced for point in study.points]
     if any(map(math.isfinite, forced)):
         return Hard(forced, is_tuned=True)
@@ -109,7 +108,7 @@ def _dashed_line(contender: Contender, study: Study, is_alone: bool) -> str:
 
 
 def _in_seconds(subject: str, study: Study) -> Iterator[str]:
-    bounds = [upper_edge(point) for point in study.points]
+    bounds = [point.upper_edge for point in study.points]
     ratios = _ratios(bounds, [point.tuned for point in study.points])
     if not ratios:
         yield f"{subject} promises no time that could be held against a run."

@@ -13,7 +13,6 @@ from matplotlib.figure import Figure
 from matplotlib.ticker import FuncFormatter, LogLocator, NullFormatter
 
 from verify_rates._job.compare.answer.result import Point
-from verify_rates._job.compare.answer.text import upper_edge
 from verify_rates._job.pricing.number_formats import format_quantity
 from verify_rates._pages.experiment.bounds import label_of, on_hard_functions, papers_claim, study_of
 from verify_rates._pages.experiment.calls import with_bound
@@ -126,7 +125,7 @@ def _bounds(group: Sequence[Contender], experiment: PaperExperiment, stored: Sto
     result = stored.comparison(with_bound(group[0]))
     places = np.arange(len(result.values))[:: 1 if result.axis == "latency" else -1]
     for contender in group:
-        seconds = [upper_edge(point) for point in study_of(contender, stored).points]
+        seconds = [point.upper_edge for point in study_of(contender, stored).points]
         if contender is experiment.papers_bound:
             axes.plot(places, seconds, "--", color="grey", label=label_of(papers_claim(contender)))
         else:

@@ -4,16 +4,12 @@ A ``Comparison`` covers one range of latencies, bandwidths or compression ratios
 and method, with a ``Point`` of seconds for each network.  If both the latency and the bandwidth vary, it holds a second
 comparison, and the two are its ``sweeps``.
 
-The gap and the exponents explain why a bound lies above the runs.  They need more runs, so they are ``Pending`` until
-they are read, and ``to_dict`` does not compute them.
-
 With the argument ``over``, the comparison is a map: a table of seconds over one or two quantities, such as the delay
 and the compression ratio.
 """
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from copy import deepcopy
 from dataclasses import dataclass, field, is_dataclass, replace
 from pathlib import Path
 from typing import Any, Unpack
@@ -25,11 +21,9 @@ from verify_rates._job.compare.answer.records import list_entries
 from verify_rates._job.compare.answer.result import (
     Arrived,
     Basis,
-    Exponent,
     Facts,
     Gap,
     Goal,
-    Growth,
     Outcome,
     Pending,
     Point,
@@ -40,6 +34,7 @@ from verify_rates._job.compare.answer.result import (
 )
 from verify_rates._job.compare.answer.winner import choose_winner
 from verify_rates._job.experiment.caveats import Caveat, Kind
+from verify_rates._job.experiment.explained_times import Explanations
 from verify_rates._job.experiment.record import Experiment
 from verify_rates._job.pricing.axes import Range
 from verify_rates._job.pricing.settings import Settings
@@ -96,7 +91,8 @@ OF_SWEEP = re.compile(
     r"(tuned|forced|proved|claimed)_seconds.*|tuned_(bits|measure|accumulate)|proved_steps|measure|running_mean|target"
     r"|verdict|compressor|shards|network_details|label|standing|ratio_to_best"
 )
-NO_COLUMNS = ("value", "tuned", "predicted", "forced", "bound", "tuned_by_start", "tuned_run", "ends", "_experiment")
+NO_COLUMNS = {"value", "tuned", "predicted", "forced", "bound", "hard", "data"}
+NO_COLUMNS |= {"tuned_by_start", "tuned_run", "ends", "_experiment"}
 # It tunes a map on some networks, and returns a function that gives the map on any network.
 PrepareMoves = Callable[[Sequence[Settings]], Callable[[Settings], "Comparison"]]
 Data = Mapping[str, Any]  # as read from JSON
@@ -122,6 +118,7 @@ class Comparison(text.Sweep, Plain, Packed):
     """
 
     _prepare_moves: Pending[PrepareMoves | None] | None = field(default=None, compare=False)  # no copy has it
+    _explain: Pending[Explanations | None] | None = field(default=None, compare=False)
 
     def __post_init__(self) -> None:
         # The advice is about the first problem.  Version 1.4 has stored it despite a doubt.
@@ -185,8 +182,14 @@ class Comparison(text.Sweep, Plain, Packed):
         return views.with_details(self._race.html(), views.preformatted(long_text(self)))
 
     def details(self) -> str:
-        """All tables with their intervals, the notes, the theorems, and the gap, which needs more runs."""
+        """All tables with their intervals, the notes, the theorems, and the gap to the runs."""
         return "\n\n".join([long_text(self), *describe_each_study(self)])
+
+    def explain(self) -> Explanations:
+        """The estimates of :meth:`Guarantee.explain` for each method, at its bound's values on the middle network."""
+        if self._explain and (found := self._explain.compute()) is not None:
+            return found
+        raise Unsupported("an explanation of a map or of a stored comparison; compare the method anew, without over")
 
     def latex(
         self, *, bare: bool = False, labels: Labels = None, width: str | None = None, intervals: bool | None = None
@@ -246,7 +249,7 @@ class Comparison(text.Sweep, Plain, Packed):
         return views.figure(self, path, part="errors", at=at, bits=bits, style=style)
 
     def plot_gap(self, path: str | Path | None = None, **style: Unpack[views._Style]) -> Figure:
-        """The exponents, and the gap between the bounds and the tuned runs.  These need more runs."""
+        """The gap between the bounds and the tuned runs: what the class forces, and what a better proof may gain."""
         return views.figure(self, path, part="gap", style=style)
 
     def plot_choices(
@@ -286,9 +289,9 @@ class Comparison(text.Sweep, Plain, Packed):
         return pd.DataFrame(list(_table_rows(self)))
 
     def to_csv(self, path: str | Path) -> Path:
-        """Write the rows of :meth:`to_frame` for all networks.  This needs no further runs."""
+        """Write the rows of :meth:`to_frame` for all networks."""
         distinct = {}
-        for sweep in deepcopy(self).sweeps:  # a copy computes nothing on demand
+        for sweep in self.sweeps:
             for row in _table_rows(sweep):
                 case = (row[name] for name in ("problem", "method", *self.fixed, *(self.over or [self.axis])))
                 distinct[tuple(case)] = row  # a network may lie in both sweeps
@@ -303,10 +306,7 @@ class Comparison(text.Sweep, Plain, Packed):
         return views._widget(self, latency=latency, bandwidth=bandwidth)
 
     def to_dict(self) -> dict[str, Any]:
-        """Plain data.  Seconds that are infinite or unknown become the texts "inf" and "nan".
-
-        The gap, its runs and the exponents are in it once they have been asked for.
-        """
+        """Plain data.  Seconds that are infinite or unknown become the texts "inf" and "nan"."""
         kind = FORMAT_OF_MAP if self.over else FORMAT
         data = {"format": kind, "verdict": self.verdict, "objections": self.objections, **_fields_as_data(self)}
         return for_others(data)
@@ -365,7 +365,7 @@ def _columns_of_choices(result: Comparison) -> Iterator[dict[str, object]]:
 
 
 def describe_each_study(result: Comparison) -> Iterator[str]:
-    """Yield each study's theorem, settings and gap.  The runs for a gap are made when its text is due."""
+    """Yield each study's theorem, settings and gap."""
     bounded = (index for index, study in enumerate(result.studies) if study.basis is not Basis.RUNS or study.finding)
     return (tables.describe_study(result.sweeps, index) for index in bounded if not result.over)
 
@@ -377,7 +377,7 @@ def without_traces(data: Data) -> Data:
 
 
 def _fields_as_data(result: object) -> dict[str, object]:
-    """Return the public fields of a dataclass as data.  Nothing is computed for them."""
+    """Return the public fields of a dataclass as data."""
     public = {name: value for name, value in vars(result).items() if not name.startswith("_")}
     if "over" in public:  # the order of the quantities matters, and JSON need not keep that of keys
         public["over"] = list(public["over"].items())
@@ -387,9 +387,7 @@ def _fields_as_data(result: object) -> dict[str, object]:
 
 
 def as_data(value: object) -> object:
-    """Convert results to dicts and lists.  A value that is still pending counts as unknown."""
-    if isinstance(value, Pending):
-        return value.unknown
+    """Convert results to dicts and lists."""
     if isinstance(value, Caveat):
         return value._asdict() | {"kind": str(value.kind)}
     if isinstance(value, list):
@@ -404,16 +402,13 @@ def _restore_floats(fields: Data) -> dict[str, Any]:
 
 def study_from_data(data: Data) -> Study:
     """Restore a study.  Fields that an earlier release did not write get their defaults."""
-    exponents: list[dict] = [
-        _restore_floats(fields) | {"growth": Growth(fields["growth"])} for fields in data["exponents"]
-    ]
     parts = {
         "basis": Basis(data["basis"]),
         "points": [Point(**_restore_floats(fields)) for fields in data["points"]],
         "statement": data["statement"] and Statement(**data["statement"]),
         "line": [(value, float(seconds), regime) for value, seconds, regime in data["line"]],
         "predicted_line": [(value, float(seconds)) for value, seconds in data.get("predicted_line", ())],
-        "exponents": [Exponent(**fields) for fields in exponents],
+        "exponents": [_restore_floats(fields) for fields in data["exponents"]],
         "gap": data["gap"] and Gap(**_restore_floats(data["gap"])),
         "least_promised": float(data.get("least_promised", "nan")),
         "title": data.get("title", data["method"]),
@@ -450,7 +445,7 @@ def _outcome_from_data(data: Data) -> Outcome:
     if data["objections"]:
         return Outcome.CONTRADICTED
     growths = {exponent["growth"] for exponent in data["exponents"]}
-    if Growth.UNREACHED in growths and data["basis"] == Basis.ORDER:
+    if "not reached" in growths and data["basis"] == Basis.ORDER:
         return Outcome.INCONCLUSIVE
-    is_tested = data["runs_tested"] or growths & {Growth.AGREES, Growth.FLATTER, Growth.STEEPER}
+    is_tested = data["runs_tested"] or growths & {"agrees", "flatter", "steeper"}
     return Outcome.CONSISTENT if is_tested else Outcome.UNTESTED

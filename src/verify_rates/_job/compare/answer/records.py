@@ -8,7 +8,7 @@ import numpy as np
 
 from verify_rates._job.compare.answer.old_phrases import facts_of
 from verify_rates._job.compare.answer.result import Basis, Goal, Point, Study, Trace
-from verify_rates._job.compare.answer.text import Sweep, has_verdict, upper_edge
+from verify_rates._job.compare.answer.text import Sweep, has_verdict
 from verify_rates._job.experiment.costs import Cost
 from verify_rates._job.experiment.times import name_error
 from verify_rates._job.pricing.number_formats import format_quantity
@@ -182,7 +182,7 @@ def _record_bound(study: Study, point: Point, goals: Sequence[Goal], *, is_wante
     measures = list(dict.fromkeys(goal.measure for goal in goals))
     has_bound = is_wanted and math.isfinite(point.bound)
     has_proofs = is_wanted and (has_verdict([study]) or study.basis is not Basis.RUNS or has_bound)
-    seconds = upper_edge(point) if is_wanted else math.nan
+    seconds = point.upper_edge if is_wanted else math.nan
     bound = _in_seconds(seconds, float(np.round(seconds / point.pace)))
     if has_proofs and math.isnan(seconds):  # one was looked for
         bound = NEVER

@@ -5,9 +5,6 @@ seconds of tuned runs, those predicted on a quadratic model, and the worst case.
 function forces and what a bound promises.  A ``Trace`` has the errors along the runs, and a ``Statement`` the bound as
 text.
 
-``Gap`` and ``Exponent`` explain why the bound lies above the runs.  They use our hard function, a test problem that is
-built to be slow.  They are costly, so they are ``Pending`` until read.
-
 The names of the fields are the keys of stored comparisons, so they cannot change.
 """
 
@@ -53,26 +50,6 @@ def _itself[Value](value: Value) -> Value:
     return value
 
 
-class OnDemand[Value]:
-    """A field of a dataclass that may be given a :class:`Pending` value."""
-
-    def __init__(self, default: Value) -> None:
-        self._default = default
-
-    def __set_name__(self, owner: type, name: str) -> None:
-        self._name = name
-
-    def __set__(self, result: object, value: Value | Pending[Value]) -> None:
-        vars(result)[self._name] = value
-
-    def __get__(self, result: object, owner: type | None = None) -> Value:
-        if result is None:
-            return self._default
-        if isinstance(value := vars(result)[self._name], Pending):
-            vars(result)[self._name] = value.compute()
-        return vars(result)[self._name]
-
-
 class Outcome(StrEnum):
     """The verdict on one bound."""
 
@@ -80,17 +57,6 @@ class Outcome(StrEnum):
     CONSISTENT = "consistent"
     INCONCLUSIVE = "inconclusive"  # a limit of the search has stopped a growing constant
     UNTESTED = "untested"
-
-
-class Growth(StrEnum):
-    """How the steps of tuned runs grow, beside those of the theorem."""
-
-    AGREES = "agrees"
-    FLATTER = "flatter"  # the theorem may be loose, or the function not hard enough
-    STEEPER = "steeper"  # between two values of the quantity, which contradicts no theorem
-    UNCLEAR = "unclear"
-    SILENT = "no bound"  # the bound does not apply there, or promises nothing
-    UNREACHED = "not reached"  # by any run
 
 
 class Basis(StrEnum):
@@ -129,8 +95,7 @@ class Point:
     pace : the seconds of one step at these settings.
     regime : what limits these seconds: compute, latency or bandwidth.
     bound, at_numbers : by the bound; and by a proof of ``rate`` for just these settings and this step size.
-    hard, data : of runs at these settings and this step size, on the hard function and on the user's problem.  These
-        runs are made when they are first read.
+    hard, data : up to version 3.0, of runs at these values: on a hard function, and on the user's problem.
     """
 
     value: float
@@ -143,9 +108,9 @@ class Point:
     gamma: float = math.nan
     regime: str = ""
     bound: float = math.nan
-    at_numbers: OnDemand[float] = OnDemand(math.nan)
-    hard: OnDemand[float] = OnDemand(math.nan)
-    data: OnDemand[float] = OnDemand(math.nan)
+    at_numbers: float = math.nan
+    hard: float = math.nan
+    data: float = math.nan
     pace: float = math.nan
     forced: float = math.nan
     predicted: float = math.nan
@@ -176,6 +141,11 @@ class Point:
         if self._experiment and (experiment := self._experiment.compute()):
             return experiment
         raise Unsupported("the experiment of a stored comparison, which lacks its problem; compare again")
+
+    @property
+    def upper_edge(self) -> float:
+        """The seconds of the bound, or of a proof for just its values if that is sharper."""
+        return self.at_numbers if self.at_numbers < self.bound else self.bound
 
     @property
     def is_mispredicted(self) -> bool:
@@ -303,36 +273,6 @@ class Facts:
 
 
 @dataclass(frozen=True)
-class Exponent:
-    """The steps grow like a power of one quantity: by the bound, and in tuned runs on the hard function.
-
-    Attributes
-    ----------
-    letter : the symbol of the quantity, such as "H" or "1/delta".
-    obstacle : what else makes the function hard, if that is not plain from the quantity.
-    bound, near : the bound's exponent far out, and between the two runs.
-    measured, low, high : the exponent of the runs, with its 95 % bootstrap interval over the seeds.
-    """
-
-    letter: str
-    obstacle: str
-    bound: float
-    near: float
-    measured: float
-    low: float
-    high: float
-    growth: Growth
-
-    @property
-    def is_measured(self) -> bool:
-        return self.growth not in (Growth.SILENT, Growth.UNREACHED)
-
-    @property
-    def name(self) -> str:
-        return f"{self.letter} with {self.obstacle}" if self.obstacle else self.letter
-
-
-@dataclass(frozen=True)
 class Gap:
     """The bound's seconds over those of the tuned runs at one point, as a product.
 
@@ -348,6 +288,13 @@ class Gap:
     easy_data: float
     short_step: float = 1.0
     at_numbers: float = math.nan
+
+    @classmethod
+    def at(cls, point: Point) -> Gap | None:
+        """Return None if one of the times is missing."""
+        if not all(map(math.isfinite, (point.bound, point.forced, point.tuned))):
+            return None
+        return cls(point.value, proof=point.bound / point.forced, easy_data=point.forced / point.tuned)
 
     @property
     def factors(self) -> dict[str, float]:
@@ -410,9 +357,10 @@ class Study:
     unmet : conditions of the bound that the problem violates.
     least_promised : the best accuracy of a bound that misses the wanted one, as a fraction of the first error.
     outcome, finding, evidence : the verdict on the bound, its sentence, and its data with the witness.
-    runs_tested, runs_on_data : sampled runs that were held against the bound; all, and those on the data.
+    runs_tested, runs_on_data : up to version 3.0, the runs that have tested the bound; all, and those on the data.
     objections : what speaks against the bound.
-    exponents, gap : why the bound lies above the runs.  They are computed when they are first read.
+    gap : why the bound lies above the runs, on the middle network.
+    exponents : up to version 3.0, how the steps of the bound and of runs on a hard function grow with each quantity.
     """
 
     method: str
@@ -425,8 +373,8 @@ class Study:
     statement: Statement | None = None
     fixed: dict[str, str] = field(default_factory=dict)
     line: list[tuple[float, float, str]] = field(default_factory=list)
-    exponents: OnDemand[Sequence[Exponent]] = OnDemand(())
-    gap: OnDemand[Gap | None] = OnDemand(None)
+    exponents: list[dict[str, object]] = field(default_factory=list)
+    gap: Gap | None = None
     unmet: list[str] = field(default_factory=list)
     runs_tested: int = 0
     runs_on_data: int = 0

@@ -4,7 +4,7 @@ import math
 import textwrap
 from collections.abc import Sequence
 
-from verify_rates._job.compare.answer.result import Basis, Gap, Point, Study
+from verify_rates._job.compare.answer.result import Basis, Gap, Point
 from verify_rates._job.compare.answer.text import Sweep, wrap_item
 from verify_rates._job.pricing.number_formats import (
     format_quantity,
@@ -32,27 +32,19 @@ def describe_study(sweeps: Sequence[Sweep], index: int) -> str:
     if study.gap:
         where = f"{sweeps[0].axis} {format_quantity(sweeps[0].axis, study.gap.value)}"
         lines.append(wrap_item(f"The bound over the tuned runs, at {where}: {_write_gap(study.gap)}."))
-    return "\n".join(lines + _tabulate_exponents(study))
+    return "\n".join(lines)
 
 
 def _tabulate_points(axis: str, points: Sequence[Point]) -> list[str]:
-    """Return a line for each network: the choices of the runs and of the bound, and the times that explain the gap.
-
-    These are the seconds of the bound, and of a proof by ``rate`` for just its numbers (``at_numbers``).  Then come
-    runs at the bound's step size, on the hard function and on the data, and last the tuned runs.
-    """
-    cells = [[axis, "runs choose", "the bound chooses", "limited by", "bound", "rate", "hard", "data", "tuned"]]
+    """Return a line for each network, with the choices and the seconds of the runs and of the bound."""
+    cells = [[axis, "runs choose", "the bound chooses", "limited by", "bound", "rate", "tuned"]]
     for point in points:
         choices = [
             describe_choice(point.tuned_settings, point.tuned_batches, point.tuned_gamma),
             describe_choice(point.settings, point.batches, point.gamma),
         ]
-        seconds = map(format_seconds, (point.bound, point.at_numbers, point.hard, point.data, point.tuned))
+        seconds = map(format_seconds, (point.bound, point.at_numbers, point.tuned))
         cells.append([format_quantity(axis, point.value), *choices, point.regime or "-", *seconds])
-    return _as_lines(cells)
-
-
-def _as_lines(cells: Sequence[Sequence[str]]) -> list[str]:
     return [f"  {line}" for line in str(Table(cells[0], cells[1:])).splitlines()]
 
 
@@ -66,21 +58,3 @@ def _write_gap(gap: Gap) -> str:
     """Write the gap as the product of its factors."""
     product = " x ".join(f"{format_two_digits(size)} {cause}" for cause, size in gap.factors.items())
     return f"{format_two_digits(gap.total)} = {product}"
-
-
-def _tabulate_exponents(study: Study) -> list[str]:
-    """Return the powers with which the steps grow in H, the noise and so on: by the bound, and in tuned runs."""
-    if not study.exponents:
-        return []
-    cells = [["exponent in", "", "bound", "tuned runs", "95 % of draws"]]
-    for exponent in study.exponents:
-        # The bound has one exponent between the two runs and one far out.  Equal ones are written once.
-        low, high = map(_format_exponent, sorted((exponent.near, exponent.bound)))
-        bound = low if low == high else f"{low} to {high}"
-        interval = f"{_format_exponent(exponent.low)} to {_format_exponent(exponent.high)}"
-        cells.append([exponent.name, exponent.growth, bound, _format_exponent(exponent.measured), interval])
-    return _as_lines(cells)
-
-
-def _format_exponent(number: float) -> str:
-    return "-" if math.isnan(number) else f"{round(number, 2) + 0.0:.2f}"  # adding 0 turns -0.0 into 0.0

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Self
 
-from verify_rates._job.compare.answer.result import Basis, Outcome, Point, Study
+from verify_rates._job.compare.answer.result import Basis, Outcome, Study
 from verify_rates._support.lists import counted
 from verify_rates._support.screen import wrapped
 
@@ -47,14 +47,6 @@ def group_by_problem(studies: Sequence[Study]) -> list[list[Study]]:
     """Return the studies of each problem.  They follow each other, with the methods in the same order."""
     count = len({study.method for study in studies})
     return [list(studies[start : start + count]) for start in range(0, len(studies), count)]
-
-
-def upper_edge(point: Point) -> float:
-    """Return the seconds of the bound, or of a proof for just its parameter values if that is known and sharper."""
-    # `at_numbers` is the seconds that `rate` proves for just these values.  Reading it as an attribute
-    # would start that proof if it is still pending.
-    sharper = vars(point)["at_numbers"]
-    return sharper if isinstance(sharper, float) and sharper < point.bound else point.bound
 
 
 def wrap_item(sentence: str) -> str:

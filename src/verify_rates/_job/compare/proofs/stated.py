@@ -1,35 +1,30 @@
-"""Find the bound of a method for all parameters, and write it as text and LaTeX.
+"""Find the claim about a method, or its theorem for all parameters, and give each of its symbols a value.
 
-Such a bound (the class ``Law``) is a formula for the error after k rounds, with a limit on the step size.
-``find_bound`` takes the user's claim, a stored theorem, or one that is searched now.  It then makes sure that the
-problem, the compressor, the graph and the sample give a value to every symbol, such as L, sigma2 and delta.  If not, it
-returns the reason in place of a formula, or raises it for a claim.
-
-A theorem is proved by us, and a claim comes from a paper or from the user.  ``entry`` is the method as the user has
-written it, ``task`` the problem, and ``messages`` the compressor.  The seconds of the worst case and the verdict are
-both computed from the bound that is found here.
+Such a bound is a ``Law``: a formula for the error after k rounds, with a limit on the step size.  A comparison prints
+it, and tests it by the search of ``check``.
 """
 
 import math
 import statistics
-from collections.abc import Sequence
-from contextlib import suppress
-from dataclasses import replace
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import cache
+from typing import cast
 
 import numpy as np
 import sympy as sp
 
-from verify_rates._job.compare.answer.result import Statement
-from verify_rates._job.compare.theory.bounded_method import BoundedMethod
 from verify_rates._job.guarantees.measured.laws import Sizes, law_at, law_for, of_sample
+from verify_rates._job.pricing.costs import Costs
 from verify_rates._job.pricing.messages import CONTRACTIVE, UNBIASED, Messages
 from verify_rates._job.pricing.number_formats import format_condition
-from verify_rates._job.pricing.settings import Settings
+from verify_rates._job.pricing.settings import BATCHES, Choice, Settings, batches_of, without_batches
 from verify_rates._job.tuning.question.entries import Entry
-from verify_rates._job.tuning.question.error_measures import MEASURES, TAKES, describe_error
+from verify_rates._job.tuning.question.error_measures import MEASURES, TAKES
 from verify_rates._job.tuning.question.plan import Plan
 from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs.entrant import Entrant
+from verify_rates._job.tuning.runs.search_space import SearchSpace
 from verify_rates._support.progress import shown
 from verify_rates.errors import Unsupported
 from verify_rates.solvers._caching.result_cache import Kept
@@ -38,51 +33,155 @@ from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.solvers.topologies.switching import Switching
 from verify_rates.theory._lyapunov.job import NONLINEAR_WORDS
-from verify_rates.theory._lyapunov.prove_theorem.statement import symbol
 from verify_rates.theory._lyapunov.rounds.combinations import RateKind, require_words
 from verify_rates.theory._lyapunov.state_theorem.in_lemmas.theorem import leading_theorem
 from verify_rates.theory._symbolic.scripts.script import Word
-from verify_rates.theory._time_complexity.answer import InSeconds
-from verify_rates.theory._time_complexity.law import COUNTS, Law, renamed
-from verify_rates.theory._time_complexity.step_price import StepPricer
+from verify_rates.theory._time_complexity.best_time import Best, least_seconds
+from verify_rates.theory._time_complexity.law import COUNTS, MOST_ROUNDS, OCTAVES, Law
 
-LATEX = {"sigma2": r"{\sigma^2}", "zeta2_star": r"{\zeta_\star^2}", "zeta2_sup": r"{\zeta^2}"}
-OBVIOUS_CONDITIONS = {"0 < delta", "delta <= 1", "0 < mu", "mu > 0", "mu <= L", "1 <= n", "1 <= H", "0 <= -1 + 1/delta"}
-MEANS = {"mean": " over the starts of the rounds", "mean_of_steps": " over the steps"}
+WORSE = 1.05  # no larger batch is tried once the bound has risen by this factor
 ROUNDING = 1e-9  # of a mixing matrix and its eigenvalues
 
 
-def find_bound(entrant: Entrant, chosen: Sequence[Settings]) -> BoundedMethod:
-    """Return the method with its claim or its theorem.  ``chosen`` has the settings of its tuned runs."""
+@dataclass(frozen=True)
+class StatedBound:
+    """A law for one method on one problem.
+
+    Attributes
+    ----------
+    entrant : it has the compressor that the law is about.
+    hyper : the hyper-parameters at which the law is taken, such as a momentum beta.
+    constants : the symbols that describe the compressor, the graph and the sample.
+    """
+
+    entrant: Entrant
+    law: Law
+    hyper: Settings
+    constants: Settings
+
+    @property
+    def measure(self) -> str:
+        """That of the law.  One on clipping holds for every threshold c, so "grad_clipped.c" gets the method's."""
+        norm = size_of(self.law.measure)
+        if not (norm and norm.threshold):
+            return self.law.measure
+        values = {**self.law.method.hyper._field_defaults, **self.hyper}
+        return f"{self.law.measure.partition('.')[0]}(c={values[norm.threshold]!r})"
+
+    def symbols_at(self, choice: Settings) -> dict[str, float]:
+        """Return the value of each symbol, such as L, H and sigma2."""
+        hyper, of_problem = self.law.method.hyper, self.entrant.task.values_at(batches_of(choice))
+        if "d" in hyper._fields:  # then it is not the dimension
+            del of_problem["d"]
+        return {**hyper._field_defaults, **self.hyper, **self.constants, **of_problem, **without_batches(choice)}
+
+    def complete(self, choice: Settings) -> dict[str, float]:
+        """Return the choice with the other hyper-parameters, as the user and the law fix them."""
+        required = self.law.hyper_at(self.symbols_at(choice))
+        numbers = {name: np.asarray(value).item() for name, value in required.items() if name != "gamma"}
+        return {**self.hyper, **numbers, **choice}
+
+    def list_unmet(self, choice: Settings | None = None) -> list[str]:
+        """List the violated conditions.  Without a choice, its settings stay symbols, and so violate none."""
+        known = {name: value for name, value in self.symbols_at({}).items() if name not in self.law.settings}
+        known |= choice or {}
+        return [
+            format_condition(condition)
+            for condition in self.law.conditions
+            if condition.subs({one: known[str(one)] for one in condition.free_symbols if str(one) in known}) is sp.false
+        ]
+
+    def fastest(self, space: SearchSpace, eps: float) -> tuple[Choice, float, float]:
+        """Return the choice, the step size and the steps with which the law reaches eps in the fewest seconds.
+
+        The steps are inf if it stays above eps, and NaN if it does not apply.
+        """
+        costs, allowed = cast(Costs, space.costs), self._allow(space)
+
+        @cache
+        def best_with(batches: int) -> Best:
+            symbols = self.symbols_at({BATCHES: batches})
+            return least_seconds(self.law, costs.network(space.link, batches), symbols, eps, allowed)
+
+        counts = [int(count) for count in space.values.get(BATCHES, [1])]
+        batches = self._choose_batches(counts, lambda count: best_with(count).seconds)
+        best = best_with(batches)
+        values = {**space.mildest, **self.complete(best.settings | {BATCHES: batches})}
+        choice = Choice({name: values[name] for name in (*best.settings, *space.values)})
+        if math.isfinite(best.seconds):
+            return choice, float(best.gamma), float(best.steps)
+        return choice, math.nan, math.nan if self.list_unmet(best.settings) else math.inf
+
+    def floor(self, space: SearchSpace) -> float:
+        """Return the least error that the law promises at the mildest choice, with the largest batch."""
+        mildest = {name: values[0] for name, values in self._allow(space).items()}
+        symbols = self.symbols_at(mildest | {BATCHES: space.values.get(BATCHES, [1])[-1]})
+        gammas = self.law.limit_at(symbols) * 2.0 ** -np.arange(OCTAVES)
+        return float(np.min(self.law.bound_at(symbols | {"gamma": gammas, "k": MOST_ROUNDS})))
+
+    def _choose_batches(self, counts: Sequence[int], seconds_with: Callable[[int], float]) -> int:
+        """Try every other count, and then those beside the best.  The last may be exact, and so is always tried."""
+        if len(counts) == 1 or math.isinf(seconds_with(counts[-1])):
+            return counts[0]
+        tried: list[int] = []
+        for count in counts[::2]:
+            tried.append(count)
+            if seconds_with(count) > WORSE * min(map(seconds_with, tried)):
+                break
+        best = counts.index(min([*tried, counts[-1]], key=seconds_with))
+        return min(counts[max(0, best - 1) : best + 2], key=seconds_with)
+
+    def _allow(self, space: SearchSpace) -> dict[str, list[float]]:
+        """Return the values of the runs and the limits of the conditions that the law allows, the mildest first."""
+        allowed = {}
+        for name in self.law.settings:
+            values = space.values.get(name) or [self.symbols_at({})[name]]
+            if name == "tau" and len(values) > 1:
+                values = values[1:]  # a theorem for all delays begins at 1
+            conditions = [one for one in self.law.conditions if set(map(str, one.free_symbols)) == {name}]
+            if len(values) > 1:
+                values = sorted({*values, *_list_limits(conditions, name)}, reverse=name == "delta")
+                values = [value for value in values if _meets(value, conditions)] or values
+            allowed[name] = values
+        return allowed
+
+
+def _list_limits(conditions: Sequence[sp.Rel], name: str) -> list[float]:
+    """Return the values at which a condition holds with equality, as 8 for ``H <= 8``."""
+    roots = [root for one in conditions for root in sp.solve(one.lhs - one.rhs) if root.is_real]
+    if name == "delta":
+        return [float(root) for root in roots if 0 < root <= 1]
+    return [int(root) for root in roots if root == int(root) and root >= 1]
+
+
+def _meets(value: float, conditions: Sequence[sp.Rel]) -> bool:
+    exact = sp.nsimplify(value, rational=True)
+    return all(one.subs(dict.fromkeys(one.free_symbols, exact)) is not sp.false for one in conditions)
+
+
+def find_stated_bound(entrant: Entrant, chosen: Sequence[Settings]) -> StatedBound:
+    """``chosen`` has the settings of the tuned runs.  Unsupported says why there is no such bound."""
     entry, task, plan = entrant.entry, entrant.task, entrant.plan
-    claim = entry.claim_on(task)
+    if has_weights(task.problem):
+        raise Unsupported("a theorem for all parameters needs weights=equal")
 
     # A parameter with a list, as in beta=[0, 0.9], has the value that runs have chosen most often.  The `COUNTS` H
     # and tau stay symbols of the formula.
     hyper = {name: statistics.mode(choice[name] for choice in chosen) for name in entry.lists if name not in COUNTS}
     # A claim has the say over the defaults, unless the user has fixed them.
-    left_to_claim = entry.method.hyper._field_defaults.keys() - entry.hyper.keys() if claim else set()
+    left_to_claim = entry.method.hyper._field_defaults.keys() - entry.hyper.keys() if entry.claim_on(task) else set()
     hyper |= {name: value for name, value in entry.fixed.items() if name not in left_to_claim}
 
-    try:
-        if has_weights(task.problem):
-            raise Unsupported("a theorem for all parameters needs weights=equal")
-        formula = _find_formula(entry, hyper, task, plan, entrant.cache)
-        messages = _choose_compressor(entrant, formula)
-        constants = _compressor_constants(formula, messages, task)
-        constants |= _graph_constants(formula, plan.run_options(entry).get("topology"), task)
-        constants |= _sample_constants(formula, entry, plan)
-        known = {*task.values, *constants, *formula.settings, *entry.method.hyper._fields}
-        needed_symbols = set(formula.letters)
-        if missing := needed_symbols - known:
-            raise Unsupported(f"its bound needs {min(missing)}, which has no finite value on {task.problem.name}")
-    except Unsupported as why:
-        if claim:
-            raise
-        return BoundedMethod(entrant, hyper, origin=str(why).rstrip("."))
-
+    formula = _find_formula(entry, hyper, task, plan, entrant.cache)
+    messages = _choose_compressor(entrant, formula)
+    constants = _compressor_constants(formula, messages, task)
+    constants |= _graph_constants(formula, plan.run_options(entry).get("topology"), task)
+    constants |= _sample_constants(formula, entry, plan)
+    known = {*task.values, *constants, *formula.settings, *entry.method.hyper._fields}
+    if missing := set(formula.letters) - known:
+        raise Unsupported(f"its bound needs {min(missing)}, which has no finite value on {task.problem.name}")
     covered = entrant if messages is entrant.messages else replace(entrant, messages=messages)
-    return BoundedMethod(covered, hyper, formula, constants, origin=claim.id if claim else "")
+    return StatedBound(covered, formula, hyper, constants)
 
 
 def _choose_compressor(entrant: Entrant, formula: Law) -> Messages | None:
@@ -203,66 +302,3 @@ def _search_theorem(entry: Entry, hyper: Settings, kind: str, seconds: float | N
     formula = law_at(leading_theorem(found, method=entry.method), hyper, sizes)
     assert formula is not None  # the search has tried the same
     return formula
-
-
-def state_bound(formula: Law, network: StepPricer | None) -> Statement:
-    """Write the bound as text and as LaTeX; with a network, also its order in seconds for sparse messages."""
-    seconds = order = remarks = ""
-    if network is not None:
-        in_seconds = InSeconds(formula, network)
-        seconds = str(in_seconds)
-        with suppress(Unsupported):
-            order, remarks = in_seconds.formula_in_latex, in_seconds.latex().blocks[-1].latex()
-    bound, bound_latex = (_write_bound(formula, latex) for latex in (False, True))
-    region, region_latex = (_write_conditions(formula, latex) for latex in (False, True))
-    quantity = describe_error(formula.measure, formula.take) + MEANS.get(formula.take, "")
-    if formula.unbiased:
-        compressor = "unbiased"
-    else:
-        compressor = "contractive" if "delta" in formula.settings else ""
-    return Statement(quantity, compressor, bound, region, seconds, bound_latex, region_latex, order, remarks)
-
-
-def _write(expression: sp.Basic, latex: bool) -> str:
-    names = {free: LATEX[str(free)] for free in expression.free_symbols if str(free) in LATEX}
-    return sp.latex(expression, symbol_names=names) if latex else str(expression)
-
-
-def _insert_server_step(formula: Law, expression: sp.Expr) -> sp.Basic:
-    """Put the value of the server's step size into an expression of the theorem.
-
-    If the result is the bound in use, the theorem can be printed as it is stated, since the conditions give that value.
-    """
-    name = formula.theorem.server_step if formula.theorem else ""
-    return renamed(expression, {name: formula.hyper[name]} if name in formula.hyper else {})
-
-
-def _write_bound(formula: Law, latex: bool) -> str:
-    """Write the right side of the bound.  The terms that fall with the rounds k come first."""
-    if formula.theorem and formula.bound == _insert_server_step(formula, formula.theorem.expression):
-        return " + ".join(formula.theorem.bound.terms(latex))
-    terms = sorted(sp.Add.make_args(formula.bound), key=lambda term: (not term.has(symbol("k")), str(term)))
-    bound = " + ".join(_write(term, latex) for term in terms)
-    if formula.has_constants:
-        return bound
-    return rf"O\Bigl({bound}\Bigr)" if latex else f"O({bound})"
-
-
-def _write_conditions(formula: Law, latex: bool) -> list[str]:
-    """Write the limit of the step size, and the conditions that do not go without saying."""
-    if formula.theorem and formula.limit == _insert_server_step(formula, formula.theorem.limit):
-        limit = formula.theorem.bound.limit(latex)
-    else:
-        limit = _write(formula.limit, latex)
-
-    conditions = [condition for condition in formula.conditions if str(condition) not in OBVIOUS_CONDITIONS]
-    if formula.first != 1:  # the bound holds only from some round on
-        first_rounds = [first for first in sp.Max.make_args(formula.first) if first != 1]
-        conditions += [sp.Ge(sp.Symbol("k"), first, evaluate=False) for first in first_rounds]
-    conditions += [sp.Eq(sp.Symbol(name), value, evaluate=False) for name, value in formula.hyper.items()]
-
-    if latex:
-        relation = "=" if formula.sets_step else r"\le"
-        return [rf"\gamma {relation} {limit}", *(_write(condition, latex) for condition in conditions)]
-    relation = "=" if formula.sets_step else "<="
-    return [f"gamma {relation} {limit}", *map(format_condition, conditions)]

@@ -1,1 +1,0 @@
-"""What theory says: the worst case, and the verdict on a bound."""
