@@ -5,7 +5,7 @@
 A grid has four learning rates and two seeds; ``--single`` takes one run.  FedAvg has 100 clients, of which ten are
 drawn for five epochs in batches of 50.  Their images are random, unless a folder has Fashion-MNIST's IDX files.  The
 clock is the CPU time on a CPU, and on a GPU the time until it is done.  There both sides first take a run that is not
-timed.
+timed, and the transformer has no dropout, since a shared pass would draw other masks than the loop.
 """
 
 import argparse
@@ -92,7 +92,7 @@ def compare_grids(name, options, experiment_of, plain_run, length):
 
 def compare_fedavg(network, options):
     torch.manual_seed(0)
-    module, loss = network().to(options.device), torch.nn.CrossEntropyLoss()
+    module, loss = network().to(options.device, options.dtype), torch.nn.CrossEntropyLoss()
     images = options.images or (torch.rand(60_000, 1, 28, 28), torch.randint(10, (60_000,)))
     test = torch.rand(1000, 1, 28, 28), torch.randint(10, (1000,))
     problem = vr.torch_problem(module, loss, images, n=CLIENTS, batch=BATCH, held_out=test)
@@ -113,7 +113,7 @@ def compare_fedavg(network, options):
 
 def compare_diloco(options):
     torch.manual_seed(0)
-    module = Transformer(144).to(options.device)
+    module = Transformer(144, dropout=0.1 if options.device == "cpu" else 0.0).to(options.device, options.dtype)
     test, *texts = random_texts([32] + 4 * [1000])
     problem = vr.torch_problem(module, next_token_loss, texts, batch=32, held_out=test)
     clients = [[tensor.to(options.device) for tensor in text] for text in texts]
@@ -144,6 +144,7 @@ def main():
     parser.add_argument("--device", default="cuda")
     parser.add_argument("--images", help="a folder of IDX files")
     parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--double", dest="dtype", action="store_const", const=torch.float64, default=torch.float32)
     parser.add_argument("--single", action="store_true")
     options = parser.parse_args()
     for name in options.cases or CASES:

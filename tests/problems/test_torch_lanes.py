@@ -189,6 +189,39 @@ def test_a_grid_gives_the_single_runs(kind, job, in_own_process):
     in_own_process(grid_on_the_second_device, kind, job)
 
 
+def fedavg_of_the_paper(device):
+    from federated_images import cnn, drawn_batches, plain_fedavg
+
+    module = cnn().double().to(device)
+    clients = [(torch.rand(size, 1, 28, 28).double(), torch.randint(10, (size,))) for size in (7, 8, 5, 8)]
+    problem = vr.torch_problem(module, nn.CrossEntropyLoss(), clients, batch=BATCH)
+    on_device = [[column.to(device) for column in client] for client in clients]
+    expected = plain_fedavg(module, on_device, drawn_batches(problem, drawn=3, epochs=1, rounds=2), 0.01)
+    return vr.Experiment("fedavg(epochs=1)", problem, sampled=3, steps=4, every=4), expected
+
+
+def diloco_without_dropout(device):
+    from small_transformer import Transformer, flat, next_token_loss, plain_diloco, random_texts
+
+    module, texts = Transformer(16, dropout=0.0).double().to(device), random_texts(4 * [20])
+    problem = vr.torch_problem(module, next_token_loss, texts, batch=BATCH)
+    on_device = [[column.to(device) for column in text] for text in texts]
+    server = plain_diloco(module, next_token_loss, on_device, batch=BATCH, steps=8, gamma=0.01, H=4)
+    return vr.Experiment("diloco(H=4)", problem, steps=8, every=8), flat(server.cpu())
+
+
+def distance_from_the_plain_loop(job):
+    torch.manual_seed(0)
+    experiment, expected = job("cuda" if torch.cuda.is_available() else "cpu")  # the stand-in has no float64
+    run = next(iter(vr.simulate(experiment.replace(lr=0.01), over={"lr": [0.01, 0.03]}).values()))
+    return np.linalg.norm(run.final["y"][0] - expected) / np.linalg.norm(expected - run.setup.problem.start)
+
+
+@pytest.mark.parametrize("job", [fedavg_of_the_paper, diloco_without_dropout])
+def test_a_cell_of_a_grid_is_a_plain_loop_in_double_precision(job, in_own_process):
+    assert in_own_process(distance_from_the_plain_loop, job) < 1e-9  # float32 would leave 1e-6 or more
+
+
 def cost_of_two_more_records(job):
     from stand_in_device import DEVICE, meter
 

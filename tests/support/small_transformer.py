@@ -12,11 +12,11 @@ VOCABULARY, CONTEXT = 32, 8
 class Transformer(nn.Module):
     """It has dropout, a head that is tied to the embedding, and frozen positions."""
 
-    def __init__(self, width):
+    def __init__(self, width, dropout=0.1):
         super().__init__()
         self.tokens = nn.Embedding(VOCABULARY, width)
         self.positions = nn.Parameter(0.1 * torch.randn(CONTEXT, width), requires_grad=False)
-        self.block = nn.TransformerEncoderLayer(width, 2, 4 * width, dropout=0.1, batch_first=True, bias=False)
+        self.block = nn.TransformerEncoderLayer(width, 2, 4 * width, dropout=dropout, batch_first=True, bias=False)
         self.head = nn.Linear(width, VOCABULARY)
         self.tokens.weight = self.head.weight
         self.register_buffer("future", nn.Transformer.generate_square_subsequent_mask(CONTEXT))
