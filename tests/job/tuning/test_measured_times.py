@@ -92,6 +92,7 @@ def test_a_schedule_whose_search_was_lucky_comes_down_until_it_arrives(monkeypat
         return Tuned(gamma, Convergence(steps, 0.1, False, [], None), 0, Ending.REACHED if gamma < 0.3 else Ending.CUT)
 
     monkeypatch.setattr(ScheduleSearch, "measure", measure)
+    monkeypatch.setattr(ScheduleSearch, "_can_measure", lambda *_: True)
     assert ScheduleSearch(None, None, {}, 1.0).measure_at_or_below(gamma=1.0, expected=30).gamma == 0.25
 
 

@@ -11,7 +11,7 @@ import verify_rates as vr
 from verify_rates._browse.listing import paper_modules
 from verify_rates._job.experiment.runs import first_step
 from verify_rates._job.tuning.one_experiment import tune_experiment
-from verify_rates._job.tuning.runs import joint_search
+from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates.solvers._engine import engine_choice
 from verify_rates.solvers.method import get_method
@@ -68,7 +68,7 @@ def test_a_memory_that_diverges_at_its_default_gets_a_time():
 def test_a_miss_keeps_its_best_values_and_the_work_is_limited(monkeypatch):
     runs, record = [], Runner.new_record
     monkeypatch.setattr(Runner, "new_record", lambda *given: runs.append(given) or record(*given))
-    monkeypatch.setattr(joint_search, "MAX_WORK", 30)
+    monkeypatch.setattr(Entrant, "_allowed_seconds", lambda _: 0.002)
     e = experiment("heavy_ball", target=1e-9)
     tuned = tune(e, max_steps=10)
     assert math.isnan(tuned.steps) and len(runs) < 12

@@ -7,11 +7,12 @@ import pytest
 from scipy import sparse
 
 import verify_rates as vr
-from verify_rates._job.experiment.runs import first_step
-from verify_rates._job.guarantees.run_budget import longest_tuned_run
+from verify_rates._job.guarantees.gathering import plan_tuning
 from verify_rates._job.tuning import prediction
+from verify_rates._job.tuning.one_experiment import enter
 from verify_rates._job.tuning.runs.remarks import explain_shortfall
 from verify_rates._job.tuning.runs.step_size_search import Ending
+from verify_rates._job.tuning.runs.tuner import Tuner
 from verify_rates.problems import get_problem
 from verify_rates.problems.families import _many_models, _sampled_gap
 from verify_rates.solvers._engine import run
@@ -135,7 +136,9 @@ def test_the_tuners_limit_follows_the_engines_estimate():
     def limit(columns, **options):
         generator = np.random.default_rng(0)
         A = (generator.random((8000, columns)) < 0.2).astype(float)
-        return longest_tuned_run(first_step(vr.Experiment("gd", "logistic", data=(A, A[:, 0]), **options)))
+        asked = vr.Experiment("gd", "logistic", data=(A, A[:, 0]), **options)
+        entrant = enter(asked.replace(measure="function_gap"), plan_tuning(asked))
+        return Tuner(entrant).step_limit(entrant.mildest, has_rival=True)
 
     assert limit(112) > 20_000  # its rows are stored as bits
     assert 200 < limit(400) < limit(112) / 4

@@ -2,8 +2,8 @@
 
 All rest on the engine's estimate of the seconds, with the messages and the records.  ``affordable_steps`` is generous,
 since a test of a user's claim, of a user's constants or of a suspected excess should not end early.  All other checked
-runs must also fit ``within_budget``, unless they could then test nothing and ``is_worth_testing``.  The tuner's runs
-end at ``longest_tuned_run``.
+runs must also fit ``within_budget``, unless they could then test nothing and ``is_worth_testing``.  The tuner has
+its own allowance of work.
 """
 
 import math
@@ -35,9 +35,8 @@ MOST_STEPS = {True: 1_200_000, False: 60_000}  # of all seeds, however cheap the
 BUDGET_SECONDS = 3.0  # estimated, without compiling; a 2 GHz Xeon takes about ten
 SHORTER = 0.85  # the ratio of two lengths that are tried
 NEARLY_CHEAPEST = 1.25  # where no size fits, a smaller saving than this is not worth any steps or seeds
-TUNED_RUN_SECONDS = 3.0  # for the steps of one seed; a search makes about a dozen such runs before it gives up
 MOST_TUNED_STEPS = {True: 75_000, False: 3750}  # however cheap they are; with and without compiled code
-TEST_SECONDS = 12 * TUNED_RUN_SECONDS  # a test of a bound may cost as much as the tuning of its setting
+TEST_SECONDS = 36.0  # a test of a bound may cost as much as a dozen of the tuner's longest runs
 PRICED_STEPS = 10_000  # beside so many, the first and the last record cost nothing
 
 
@@ -74,9 +73,8 @@ def rests_on_declarations(setup: Setup) -> bool:
 
 
 def longest_tuned_run(trial: History) -> int:
-    """Return the steps after which the tuner cuts a run of this experiment."""
-    per_step = _seconds_per_step(trial, every=PRICED_STEPS)
-    return min(int(TUNED_RUN_SECONDS / per_step), MOST_TUNED_STEPS[_is_compiled(trial)])
+    """Return the steps after which the tuner cuts even a cheap run of this experiment."""
+    return MOST_TUNED_STEPS[_is_compiled(trial)]
 
 
 def is_worth_testing(like: History, cost: RunCost, size: Size) -> bool:

@@ -51,6 +51,8 @@ def cheapest(entrant: Entrant, tuner: Tuner, grid: SearchSpace, start: Found) ->
     @cache
     def cost(trial: Trial) -> float:
         choice, gamma = trial
+        if runs and not entrant.runner.allowance.allows_trial():
+            return math.inf
         runs[trial] = entrant.runs_at(choice).fit_to_cost(fewest).run(gamma, horizon, fresh=False)
         return cost_of(choice, runs[trial]) if runs[trial].steps < math.inf else math.inf
 

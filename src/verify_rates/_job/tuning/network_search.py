@@ -71,7 +71,8 @@ class NetworkSearch:
         if link not in self._cheapest:
             entrant = self.entrant.on_link(link)
             self._cheapest[link] = cheapest(entrant, self.tuners[link], without_values(space), Found(*found))
-        return self._cheapest[link]
+        choice, tuned = self._cheapest[link]
+        return choice, tuned.as_unfinished() if self.tuners[link].has_run_out else tuned
 
     def usual_choice_on(self, space: SearchSpace) -> Choice:
         """Return the best choice at the method's usual values, which a bound is about."""

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from verify_rates._job.pricing.settings import Choice, without_batches
 from verify_rates._job.tuning.question.plan import LINEAR
 from verify_rates._job.tuning.question.task import TargetRun
+from verify_rates._job.tuning.runs.allowance import Allowance
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.joint_search import JointSearch
 from verify_rates._job.tuning.runs.schedule_tuner import Schedules
@@ -61,7 +62,8 @@ def loss_within_budget(entrant: Entrant) -> tuple[float, TargetRun]:
 def tune_within_budget(entrant: Entrant, steps: int) -> BestValues:
     """Return the open values and the constant step size with the least loss after exactly so many steps."""
     task, choice = entrant.task, entrant.mildest | entrant.first_values_at(entrant.mildest)
-    runner = entrant.runner.fit_to_cost(task, settings := entrant.complete(choice), steps)
+    runner = replace(entrant.runner, allowance=Allowance())  # the user has chosen the steps, and the trials are few
+    runner = runner.fit_to_cost(task, settings := entrant.complete(choice), steps)
     seeds = max(runner.training_seeds, min(runner.affordable_seeds(task, settings, steps, DEAR_SECONDS), runner.seeds))
     runs = Schedules(replace(runner, training_seeds=seeds), task, settings)
     guess = guess_start(runs.runner, task, settings).gamma
@@ -72,7 +74,7 @@ def tune_within_budget(entrant: Entrant, steps: int) -> BestValues:
     if math.isinf(error := runs.mean_final_error(gamma, steps)):
         raise UsageError(f"the runs diverge at every learning rate down to {gamma:.1g}.")
     if entrant.entry.open_values:
-        search = JointSearch(entrant, choice, steps, max_work=math.inf)
+        search = JointSearch(entrant, choice, steps)
         other, its_gamma = search.lower_last_error(runner, gamma, middle)
         its_runs = replace(runs, settings=entrant.complete(other))
         if its_runs.mean_final_error(its_gamma, steps) < error:  # the whole budget has the last word

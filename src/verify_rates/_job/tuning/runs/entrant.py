@@ -9,6 +9,7 @@ A ``Link`` is one network.  The seconds of a step on it come from the time line,
 computes and sends.
 """
 
+import math
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field, fields, replace
 from functools import cached_property
@@ -38,8 +39,9 @@ from verify_rates._job.pricing.settings import (
 from verify_rates._job.pricing.trace_costs import TraceCosts
 from verify_rates._job.pricing.workload import batches_of_gradient
 from verify_rates._job.tuning.question.entries import DELAY, ONE_RATE, Entry, choose_compressor, read_entry
-from verify_rates._job.tuning.question.plan import CONSTANT, Plan
+from verify_rates._job.tuning.question.plan import CONSTANT, SEEDS, Plan
 from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.runs.allowance import LEAST_STEPS, LONGEST_RUN_SECONDS, LONGEST_RUNS, Allowance
 from verify_rates._job.tuning.runs.runner import MIN_FRESH_SEEDS, SEARCH_SEEDS, Runner
 from verify_rates._job.tuning.runs.schedule_tuner import ScheduleSearch
 from verify_rates._job.tuning.runs.search_space import SearchSpace, StepCounts
@@ -69,6 +71,7 @@ with later():  # it needs NetworkX
 
 SGD = _BuiltIn("gd")
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
+CHOICES_PER_SETTING = 5  # about so many further ones are tried on one network
 SHORTER = 0.95  # a delta is worth trying if it cuts the bits of a step to this fraction
 
 
@@ -176,10 +179,34 @@ class Entrant:
             schedule=plan.schedule,
             rates_at=plan.rates_at,
             cores=plan.cores,
+            allowance=Allowance(self._allowed_seconds),
             training_seeds=1 if plan.budget else SEARCH_SEEDS,  # at a constant learning rate, a loss stays noisy
             fewest_seeds=MIN_FRESH_SEEDS if plan.most_seeds else plan.seeds,  # the user has given their number
             rounds=self._rounds if self.follows_table else None,
         )
+
+    @cached_property
+    def expected_choices(self) -> float:
+        """About so many get a search of their own."""
+        tuned = sum(setting.is_tuned for setting in self.search_space(self.plan.links[0]).settings)
+        links = 1 if self.follows_table else len(self.plan.links)
+        return 1 + CHOICES_PER_SETTING * tuned**2 * math.sqrt(links)
+
+    @property
+    def _allowed_searches(self) -> float:
+        """A comparison is always allowed those of one tuned setting, so that fixing it cuts no run short."""
+        return max(self.expected_choices, 1 + CHOICES_PER_SETTING) if self.plan.axes else 1
+
+    def _allowed_seconds(self) -> float:
+        """The allowance grows with all that the user asks for: choices, costly steps, a budget, and many seeds."""
+        price = self.runner.price(self.task, self.complete(self.mildest))
+        longest_run = max(LONGEST_RUN_SECONDS, price.of(max(LEAST_STEPS, self.plan.budget or 0)))
+        return LONGEST_RUNS * longest_run * self._allowed_searches * max(1, self.plan.seeds / SEEDS)
+
+    def affordable_steps(self, choice: Settings) -> int:
+        """Return the steps of the longest run that a search of this choice may make."""
+        price = self.runner.price(self.task, self.complete(choice))
+        return max(LEAST_STEPS, int(LONGEST_RUN_SECONDS * self._allowed_searches / price.of_a_step))
 
     def _rounds(self, settings: Settings) -> Rounds:
         rounds, n = self.plan.rounds, self.task.problem.n

@@ -4,7 +4,7 @@ The search moves among ``Points``, which have one coordinate for the length of a
 shares, such as a consensus step size, off the edge of stability.  If runs are cheap, it also tries distant points.
 
 H, the delay, the compressor and the batch stay fixed here.  All trials share a few seeds, which do not measure the
-result.  The work is counted in steps, and never by a clock.
+result.
 """
 
 import math
@@ -55,8 +55,6 @@ MARGIN_PRICE = 1.5  # the factor on the steps that a margin from the edge of sta
 SAFER = (0.9, 1.9)  # halvings, less the rounding of a value
 NEARLY = 2  # times the target
 SLACK = 1.15  # the trials of a descent are cut at this multiple of the fewest steps before it
-# All trials together get the steps of so many runs of the greatest length, and at most MAX_WORK steps.
-LONGEST_RUNS, MAX_WORK = 40, 400_000
 
 Point = tuple[float, ...]
 
@@ -64,7 +62,7 @@ Point = tuple[float, ...]
 class JointSearch:
     """One search.  ``choice`` has the settings, and the values at which it begins."""
 
-    def __init__(self, entrant: Entrant, choice: Choice, max_steps: float, max_work: float | None = None) -> None:
+    def __init__(self, entrant: Entrant, choice: Choice, max_steps: float) -> None:
         self._entrant = entrant
         self._choice = choice
         self._max_steps = max_steps
@@ -75,7 +73,6 @@ class JointSearch:
         self._points = Points(choice, entrant.entry.open_values)
         self._highest = self._points.highest  # lower, once the edge of the shares is known
 
-        self._work_left = min(LONGEST_RUNS * max_steps, max_work or MAX_WORK)
         self._horizon = math.inf
         self._scores: dict[Point, float] = {}
         self._arrivals: dict[Point, Convergence] = {}
@@ -197,12 +194,11 @@ class JointSearch:
         choice, gamma = self._points.read(min(self._rejected, key=self._rejected.__getitem__))
         steps = int(min(MAX_STABILITY_STEPS, self._max_steps))
         choice, gamma = JointSearch(self._entrant, choice, steps).lower_last_error(self._entrant.runner, gamma, steps)
-        self._work_left = max(self._work_left, min(LONGEST_RUNS * steps, MAX_WORK))
         return self._begin(self._points.of(gamma, choice), steps)
 
     def _look_widely(self, point: np.ndarray) -> np.ndarray:
         """Try points all over the ranges with few seeds, and descend from the best if it is faster."""
-        if not self._is_cheap or self._runner.is_dear:
+        if not self._is_cheap or self._runner.is_dear or not self._runner.allowance.allows_trial():
             return point
         runner, steps = replace(self._runner, search_seeds=SEARCH_SEEDS), self._fewest_steps
         lengths = point[0] + WIDE_LENGTHS[0], point[0] + WIDE_LENGTHS[1]
@@ -221,7 +217,6 @@ class JointSearch:
         if self._runner.is_dear or not self._limit_shares(point, max(LONG_ENOUGH * steps, MAX_STABILITY_STEPS)):
             return point
         self._horizon, self._scores, self._arrivals = min(MARGIN_PRICE * steps, self._max_steps), {}, {}
-        self._work_left = max(self._work_left, TRIALS * self._horizon)
         self._tune_length(self._clipped(point))
         if best := self._fastest_stable():
             return np.array(best)
@@ -231,6 +226,8 @@ class JointSearch:
 
     def _limit_shares(self, point: np.ndarray, steps: float) -> bool:
         """End the ranges of the shares below their edge, and return whether the point was too near to it."""
+        if not self._runner.allowance.allows_trial():
+            return False
         safe = largest_safe_shares(self._entrant, self._points, point, steps)
         if safe is not None:
             self._highest = np.where(self._points.along_shares, self._clipped(safe), self._highest)
@@ -346,13 +343,12 @@ class JointSearch:
         key = tuple(self._clipped(point))
         if key not in self._scores:
             trial = self._try_to_end if self._scores_last_error else self._try_to_target
-            self._scores[key] = trial(key) if self._work_left > 0 else math.inf
+            self._scores[key] = trial(key) if self._runner.allowance.allows_trial() else math.inf
         return self._scores[key]
 
     def _try_to_target(self, point: Point) -> float:
         """Score a run by its steps to the target."""
         run = self._run(self._runner, point, self._horizon)
-        self._work_left -= min(self._horizon, run.steps)
         if run.diverged:
             return math.inf
         if math.isinf(run.steps):
@@ -372,7 +368,6 @@ class JointSearch:
         """Score a run by its last error."""
         choice, gamma = self._points.read(point)
         runs = Schedules(self._runner, self._entrant.task, self._entrant.complete(choice))
-        self._work_left -= self._horizon
         return runs.mean_final_error(gamma, int(self._horizon))
 
     def _score_of_miss(self, relative_error: float) -> float:
@@ -380,7 +375,9 @@ class JointSearch:
         return self._horizon * (1 + relative_error / self._target)
 
     def _diverges_later(self, point: Point) -> bool:
-        """Test a run that has arrived, and reject it if it is unstable."""
+        """Test a run that has arrived, and reject it if it is unstable.  Without work, fresh seeds will test it."""
+        if not self._runner.allowance.allows_trial():
+            return False
         choice, gamma = self._points.read(point)
         settings, steps = self._entrant.complete(choice), self._arrivals[point].steps
         if not self._runner.diverges_later(self._entrant.task, settings, gamma, self._eps, steps):

@@ -139,6 +139,11 @@ def find_doubts(entrant: Entrant, best: Collection[tuple[Choice, Tuned]]) -> Ite
     On a nonconvex loss, one step of just the right length can make the gradient small.  On a convex one, few rounds of
     many local steps are a real merit of a method, but few steps show that the task is too easy.
     """
+    if any(tuned.is_unfinished for _, tuned in best):
+        yield (
+            f"Warning: the tuning of {entrant.entry.title} has used up its budget of work, so other values may be "
+            f"faster; fix some of them, or {'lower' if entrant.task.is_accuracy else 'raise'} the target"
+        )
     timed = [entrant.complete(choice) for choice, tuned in best if tuned.ending is Ending.REACHED]
     if any(settings in entrant.runner.at_edge for settings in timed):
         yield (
@@ -179,6 +184,8 @@ def explain_shortfall(entrant: Entrant, tuned: Tuned) -> str:
         return f"at the given learning rate, the {quantity} stays at {value}"
     if tuned.ending is Ending.REACHED:
         return ""
+    if tuned.is_unfinished and tuned.convergence.diverged:
+        return "no stable values were found before the tuning ended"
     steps = f"{tuned.horizon:,.0f} steps"
     reason = {
         Ending.CUT: f"the runs were cut at {steps}, with the {quantity} at {value}",

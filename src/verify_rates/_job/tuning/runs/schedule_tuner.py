@@ -177,7 +177,7 @@ class ScheduleSearch(StepSizeSearch):
         while (error := error_at(long)) > self.eps:
             if math.isinf(error):
                 return runs.report_miss(gamma_by_length[long], long, Ending.DIVERGES)
-            if long >= longest:
+            if long >= longest or not self.runner.allowance.allows_trial():
                 return runs.report_miss(gamma_by_length[long], long, Ending.CUT)
             is_long = long >= min(MIN_STEPS_TO_STALL.values())
             if is_long and runs.relative_error(error) > STALLED * runs.relative_error(error_at(short)):

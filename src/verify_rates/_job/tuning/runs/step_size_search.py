@@ -81,12 +81,17 @@ class Start(NamedTuple):
 
 
 class Tuned(NamedTuple):
-    """The best step size and its run, which was given ``horizon`` steps."""
+    """The best step size and its run, which was given ``horizon`` steps.  ``is_unfinished``: work was lacking."""
 
     gamma: float
     convergence: Convergence
     horizon: float
     ending: Ending
+    is_unfinished: bool = False
+
+    def as_unfinished(self) -> Tuned:
+        """A time that has been measured stands, but a miss no longer shows that the target is never reached."""
+        return self._replace(ending=self.ending if self.ending is Ending.REACHED else Ending.CUT, is_unfinished=True)
 
 
 def guess_start(runner: Runner, task: Task, settings: Settings) -> Start:
@@ -200,7 +205,7 @@ class StepSizeSearch:
             is_hopeless = _gains_nothing(final_errors) if is_convex else has_stalled
             if is_hopeless and horizon >= MIN_STEPS_TO_STALL[is_convex]:
                 return Tuned(best_gamma, run, horizon, Ending.STALLS)
-            if horizon >= max_steps:
+            if horizon >= max_steps or not self.runner.allowance.allows_trial():
                 return Tuned(best_gamma, run, horizon, Ending.CUT)
 
             gamma = best_gamma if run.relative_error < (STALLED if climb.is_dear else UNMOVED) else start.gamma
@@ -214,6 +219,8 @@ class StepSizeSearch:
         """Search again if half the step size is faster.  A climb in small strides stops on a shoulder of long steps."""
         steps = found.convergence.steps
         if math.isinf(steps) or (search := self.fit_to_cost(steps)).runner.is_dear:
+            return None
+        if not self.runner.allowance.allows_trial():
             return None
         half = search.run(found.gamma / 2, steps, fresh=False)
         if not half.crossing < BETTER * found.convergence.crossing:
@@ -262,15 +269,21 @@ class StepSizeSearch:
             fewest = min(run.convergence.steps for run in runs)
             is_confirmed = fewest <= LUCKY * expected
             has_become_slower = runs[-1].convergence.steps > fewest
-            if is_confirmed or has_become_slower:
+            if is_confirmed or has_become_slower or not self._can_measure(expected):
                 break
 
         best = min(runs, key=lambda run: (run.convergence.steps, run.convergence.relative_error))
         for factor in FALLBACK_FACTORS:
-            if best.ending is Ending.REACHED or best.horizon >= MAX_STEPS:
+            if best.ending is Ending.REACHED or best.horizon >= MAX_STEPS or not self._can_measure(factor * expected):
                 return best
             best = self.measure(gamma / factor, factor * expected)
         return best._replace(ending=Ending.DIVERGES) if best.convergence.diverged else best
+
+    def _can_measure(self, expected: float) -> bool:
+        """Return whether the allowance pays for fresh seeds, even if they miss the target."""
+        runner, steps = self.fit_to_cost(expected).runner, STAYS * min(PATIENCE * expected, MAX_STEPS)
+        seeds = runner.count_seeds(self.task, self.settings, steps, fresh=True)
+        return runner.allowance.allows(seeds * runner.price(self.task, self.settings).of(steps))
 
     def expected_steps(self, steps: float, length: float) -> float:
         """Return where a measurement begins, if a run of this length has needed so many steps."""
@@ -312,6 +325,8 @@ class StepSizeSearch:
             records = NOISY_RECORDS if self.is_random else MAX_STABILITY_STEPS
             dense = replace(dense, runner=replace(dense.runner, search_records=records))
         for halvings in NEARBY_HALVINGS:
+            if not self.runner.allowance.allows_trial():
+                break
             gamma = missed.gamma * 2**-halvings
             record = dense.runner.record(self.task, dense.run(gamma, missed.horizon, fresh=False).run)
             if not has_spikes(record.values.mean(axis=0)):
@@ -328,6 +343,8 @@ class StepSizeSearch:
         """
 
         def is_stable(halvings: float) -> bool:
+            if not self.runner.allowance.allows_trial():
+                return False
             gamma, steps = found.gamma / 2**halvings, 2**halvings * found.convergence.steps
             return not self.runner.diverges_later(self.task, self.settings, gamma, self.eps, steps)
 
@@ -416,7 +433,8 @@ class _StepSizeClimb:
         start = round(2 * math.log2(gamma / self.gamma)) / 2  # the climb has moved in halves
         known = self._run(start)
         for halvings in PLATEAU_HALVINGS:
-            log_factor = start - halvings
+            if not self._may_run(log_factor := start - halvings):
+                break
             run = self._run(log_factor)
             if run.steps < math.inf or run.relative_error < STALLED * known.relative_error:
                 return self.best(is_close=False, log_factor=log_factor)
@@ -445,7 +463,7 @@ class _StepSizeClimb:
     def is_better(self, log_factor: float, other: float) -> bool:
         """Return whether the first step size is clearly faster, or has a clearly lower error if neither converges."""
         known = self._run(other)
-        if known.steps <= known.period:  # no run is shorter
+        if known.steps <= known.period or not self._may_run(log_factor):  # no run is shorter than a round
             return False
         run = self._run(log_factor)
         if min(run.steps, known.steps) < math.inf:
@@ -453,8 +471,13 @@ class _StepSizeClimb:
         return run.relative_error < BETTER * known.relative_error
 
     def _error_of_miss(self, log_factor: float) -> float:
+        if not self._may_run(log_factor):
+            return math.inf
         run = self._run(log_factor)
         return 0.0 if run.steps < math.inf else run.relative_error
+
+    def _may_run(self, log_factor: float) -> bool:
+        return log_factor in self.runs or self.search.runner.allowance.allows_trial()
 
     def _run(self, log_factor: float) -> Convergence:
         """Return the run at this step size.  It is given up once it is slower than the best one so far."""

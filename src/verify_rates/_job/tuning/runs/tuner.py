@@ -85,6 +85,12 @@ class Tuner:
     def has_searched(self) -> bool:
         return bool(self._searched)
 
+    @property
+    def has_run_out(self) -> bool:
+        """Whether work was lacking, also for the runs that are taken over from SGD."""
+        entrants = [self._entrant, self._entrant.sgd] if self._special_case else [self._entrant]
+        return any(one.runner.allowance.has_run_out for one in entrants)
+
     def adopt(self, sgd: Tuner) -> None:
         """Take over what the tuning of SGD has found so far.
 
@@ -119,6 +125,8 @@ class Tuner:
         affordable = runs.runner.affordable_seeds(runs.task, runs.settings, STAYS * known.steps, MEASURING_SECONDS)
         fullest = runs.with_seeds(self._entrant.plan.most_seeds).fit_to_cost(known.steps).runner
         most = min(max(COSTLY_FACTOR, affordable / known.run.seeds), fullest.seeds / runs.runner.seeds)
+        seconds = known.run.seeds * runs.runner.price(runs.task, runs.settings).of(STAYS * known.steps)
+        most = min(most, runs.runner.allowance.left / seconds)  # fewer seeds only widen the interval
         free = min(most, affordable * FREE_SECONDS / MEASURING_SECONDS / known.run.seeds)
         to_reach = partial(factor_on_seeds, known.span, known.run.seeds)
         factor = max(to_reach(most), to_reach(free, FINE_PRECISION))
@@ -345,7 +353,9 @@ class Tuner:
             return False
         if self._as_choice_of_sgd(choice) is not None:
             return True
-        return self.runs_at(choice).run(gamma, min(max_steps, 2 * expected), fresh=False).steps < math.inf
+        if not (runs := self.runs_at(choice)).runner.allowance.allows_trial():
+            return False
+        return runs.run(gamma, min(max_steps, 2 * expected), fresh=False).steps < math.inf
 
     def _tune_gamma(self, space: SearchSpace, choice: Choice, max_steps: float) -> float:
         """Return the steps of the choice at its best step size; inf if it needs more than ``max_steps``."""
@@ -361,6 +371,8 @@ class Tuner:
             deserves_retry = known.ending is Ending.CUT and RETRY_FACTOR * known.horizon < max_steps
             if not deserves_retry:
                 return known.convergence.steps
+        if any(other in space for other in self._searched) and not runs.runner.allowance.allows_trial():
+            return known.convergence.steps if known else math.inf
 
         if self._entrant.given_rate:
             return self._store_search(choice, runs.time_given_step_size(self.guess_start(choice), max_steps))
@@ -382,7 +394,8 @@ class Tuner:
         if not has_rival and self._predicted(choice).steps > MAX_STEPS:
             steps /= batches_of(choice) / batches_of(entrant.mildest)
         period = entrant.runner.steps_per_round(entrant.complete(choice))
-        return min(steps, MAX_STEPS, entrant.plan.most_rounds * period)
+        affordable = math.inf if entrant.plan.budget else entrant.affordable_steps(choice)
+        return min(steps, MAX_STEPS, affordable, entrant.plan.most_rounds * period)
 
     def _choose_start(self, space: SearchSpace, choice: Choice) -> Start:
         """Start at the prediction, or else at the nearest choice that has converged, or else at a guess."""

@@ -67,7 +67,8 @@ class ValueTuner:
         """Return the fastest choice with the time that is reported, or else the one that came nearest to the target."""
         self.measure_leaders(space)
         reported = self._rank(space, self._tuner.measured.list_reported())
-        return self._with_values(reported[0]) if reported else self.leader_on(space)
+        choice, tuned = self._with_values(reported[0]) if reported else self.leader_on(space)
+        return Found(choice, tuned.as_unfinished() if self._tuner.has_run_out else tuned)
 
     def measure_leaders(self, space: SearchSpace) -> None:
         """Give many seeds to the leader, and to each further run that is clearly faster than all their times.
@@ -155,6 +156,8 @@ class ValueTuner:
             return self._search_steps[choice]
         if to_beat < entrant.runner.lag(entrant.complete(choice)):  # no gradient arrives in time
             return math.inf
+        if not entrant.runner.allowance.allows_trial():
+            return self._search_steps.get(choice, math.inf)
 
         arrived = [other for other, steps in self._search_steps.items() if steps < math.inf and other in grid]
         nearest = min(arrived, key=lambda other: (not self._are_alike(other, choice), grid.distance(other, choice)))
