@@ -97,3 +97,15 @@ def test_a_rise_is_followed_only_as_far_as_the_work_lasts(allowances, monkeypatc
     text, rows = race(["gd"])
     assert USED_UP in text and math.isnan(rows.tuned_steps.iloc[0])
     assert runner.STABILITY_LENGTHS[0] < max(lengths) < runner.FOLLOWING[-1] * runner.STABILITY_LENGTHS[0]
+
+
+@pytest.mark.slow
+def test_a_predicted_run_that_would_use_up_the_work_is_left_out(allowances, monkeypatch):
+    lengths, record = [], runner.Runner.new_record
+    monkeypatch.setattr(runner.Runner, "new_record", lambda *given: lengths.append(given[-1].steps) or record(*given))
+    monkeypatch.setattr(entrant, "LONGEST_RUN_SECONDS", 0)
+    limit_work(monkeypatch, 0.003)
+    slow = vr.Experiment("gd", "quadratic(n=2, d=4, mu=0.001)", measure="distance", target=1e-4)
+    text = str(vr.guarantee(slow, over={"workers": [2]}, prove=False, jobs=1))
+    assert "predicted" in text and f"over {entrant.LEAST_STEPS}" in text
+    assert max(lengths) < 2 * entrant.LEAST_STEPS

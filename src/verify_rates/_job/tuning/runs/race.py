@@ -124,7 +124,7 @@ class Race:
                 self._runs[place].advance([0], count)
             values = self._runs[place].trials(0, count)[0].values[:, 0].tolist()
             runner.cache.keep(key, values)
-        seconds = runner.price(self.task, self.like.settings).of(self.records[count - 1])
+        seconds = runner.price(self.task, self.like.settings).of(int(self.records[count - 1]))
         runner.allowance.pay((self.like, place), seconds)
         record = Record(self.records[:count], as_error(runner.measure, np.array([values[:count]])), drifts=False)
         return runner.error_curve(self.task, self.like, self.eps, record)

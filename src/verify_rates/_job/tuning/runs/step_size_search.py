@@ -280,10 +280,13 @@ class StepSizeSearch:
         return best._replace(ending=Ending.DIVERGES) if best.convergence.diverged else best
 
     def _can_measure(self, expected: float) -> bool:
-        """Return whether the allowance pays for fresh seeds, even if they miss the target."""
+        return self.runner.allowance.allows(self.price_of_measuring(expected))
+
+    def price_of_measuring(self, expected: float) -> float:
+        """Return the estimated seconds of fresh seeds that miss the target."""
         runner, steps = self.fit_to_cost(expected).runner, STAYS * min(PATIENCE * expected, MAX_STEPS)
         seeds = runner.count_seeds(self.task, self.settings, steps, fresh=True)
-        return runner.allowance.allows(seeds * runner.price(self.task, self.settings).of(steps))
+        return seeds * runner.price(self.task, self.settings).of(steps)
 
     def expected_steps(self, steps: float, length: float) -> float:
         """Return where a measurement begins, if a run of this length has needed so many steps."""

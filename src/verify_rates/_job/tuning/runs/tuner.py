@@ -163,7 +163,7 @@ class Tuner:
     def measure_prediction(self, choice: Choice) -> float:
         """Return the steps of fresh seeds at the predicted step size; NaN if they need far more than predicted."""
         gamma, expected = self._predicted(choice)
-        if expected > MAX_STEPS or self._is_far_behind_prediction(choice):
+        if not self._may_follow_prediction(choice) or self._is_far_behind_prediction(choice):
             return math.nan
         convergence = self.runs_at(choice).run(gamma, PATIENCE * expected, fresh=True)
         if math.isinf(convergence.steps):
@@ -173,6 +173,13 @@ class Tuner:
             convergence = self._measure_with_more_seeds(choice, confirmed, may_shrink=False).convergence
         return convergence.steps if convergence.steps < math.inf else math.nan
 
+    def _may_follow_prediction(self, choice: Choice) -> bool:
+        """Return whether the predicted run leaves half of the work to the search, and is known or may still begin."""
+        expected, allowance = self._predicted(choice).steps, self._entrant.runner.allowance
+        if expected > MAX_STEPS or self.runs_at(choice).price_of_measuring(expected) > allowance.total / 2:
+            return False
+        return choice in self.measured or allowance.allows_trial()
+
     def _is_far_behind_prediction(self, choice: Choice) -> bool:
         """Return whether a short run falls too slowly to arrive within the patience of a long one.
 
@@ -180,6 +187,8 @@ class Tuner:
         """
         (gamma, expected), runs = self._predicted(choice), self.runs_at(choice)
         if runs.runner.messages is None or runs.is_random or expected <= HORIZON_GROWTH * FEW_STEPS:
+            return False
+        if not self._may_follow_prediction(choice):
             return False
         run = runs.run(gamma, expected / HORIZON_GROWTH, fresh=False).run
         steps, (errors,), *_ = runs.runner.record(runs.task, run)
@@ -191,7 +200,7 @@ class Tuner:
         A run that is too long says nothing.
         """
         expected = self._predicted(choice).steps
-        return expected <= MAX_STEPS and not _agrees(self.measure_prediction(choice), expected)
+        return self._may_follow_prediction(choice) and not _agrees(self.measure_prediction(choice), expected)
 
     def tune(self, space: SearchSpace, expected: Sequence[Choice] = ()) -> None:
         """Search for the fastest choice, and measure it.
@@ -355,7 +364,8 @@ class Tuner:
             return True
         if not (runs := self.runs_at(choice)).runner.allowance.allows_trial():
             return False
-        return runs.run(gamma, min(max_steps, 2 * expected), fresh=False).steps < math.inf
+        horizon = min(max_steps, 2 * expected, self.step_limit(choice, has_rival=True))
+        return runs.run(gamma, horizon, fresh=False).steps < math.inf
 
     def _tune_gamma(self, space: SearchSpace, choice: Choice, max_steps: float) -> float:
         """Return the steps of the choice at its best step size; inf if it needs more than ``max_steps``."""
