@@ -9,12 +9,12 @@ from typing import NamedTuple
 
 import pytest
 from click.testing import CliRunner
+from entrants import method_on, methods_of
 from waiting import HUNG
 
 import verify_rates as vr
 from verify_rates._arguments.userfile import forget, load
 from verify_rates._job.plan import race
-from verify_rates._job.tuning.question.entries import read_entries, read_entry
 from verify_rates._job.tuning.runs.entrant import SGD
 from verify_rates._work.same_code import difference_from, identity_of
 from verify_rates.checks._pipeline import select
@@ -156,12 +156,12 @@ def test_stored_theorems_stay_with_the_built_in_method(named):
 @pytest.mark.slow
 def test_compare_keeps_the_two_apart(named):
     own, theorem = named("gd"), claims()["rates.1"]
-    assert read_entry("gd").method is own and read_entry(SGD).method is built_in_gd
-    assert [entry.method for entry in read_entries([], [theorem])] == [built_in_gd]
+    assert method_on("gd").method is own and method_on(SGD).method is built_in_gd
+    assert [entry.method for entry in methods_of([], [theorem])] == [built_in_gd]
     with pytest.raises(UsageError, match=r"rates\.1 is about the built-in gd, not about your method"):
-        read_entries(["gd"], [theorem])
+        methods_of(["gd"], [theorem])
     with pytest.raises(UsageError, match=r"mine\.1 is about your gd, not about the built-in one"):
-        read_entries([built_in_gd], [my_claim(own)])
+        methods_of([built_in_gd], [my_claim(own)])
 
 
 @pytest.mark.slow

@@ -1,17 +1,17 @@
 """Every quantity takes the same lists and ranges, and none is read as other values than were meant."""
 
 import pytest
+from entrants import method_on
 
 import verify_rates as vr
 from verify_rates._job.compare.reading import read_call
-from verify_rates._job.tuning.question.entries import read_entry
 from verify_rates._job.tuning.question.grid import read_grid
 from verify_rates._sweeps import axes_of, axis
 from verify_rates.solvers.method import get_method
 
 
 def of_a_map(name, text):
-    entries = [read_entry("dd_ef_sgd"), read_entry("slowmo")]
+    entries = [method_on("dd_ef_sgd"), method_on("slowmo")]
     return read_grid(read_call(["dd_ef_sgd", "slowmo"], {name: text}, {"problem": "quadratic"}).over, entries).over[
         name
     ]

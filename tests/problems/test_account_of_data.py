@@ -10,10 +10,12 @@ from pathlib import Path
 import numpy as np
 import pandas as pd
 import pytest
-from entrants import tasks_of
+from entrants import entrant_of, tasks_of
 from scipy import sparse
 
 import verify_rates as vr
+from verify_rates._job.compare.task_words import describe_task
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates.problems._data import clients, datasets, features, file_cache, formats, tables, text
 from verify_rates.problems._data.datasets import get_data
 
@@ -151,7 +153,10 @@ def test_a_doubt_is_logged_and_stands_in_the_answer(says, caplog):
     (task,) = tasks_of("logistic", DOUBTS[says]())
     assert says in caplog.text
     without_names = says.replace("'North' and 'north'", "two similar names").replace("'Lees'", "1 name")
-    assert any(sentence.startswith("Warning: ") and without_names in sentence for sentence in task.in_words)
+    assert any(
+        sentence.startswith("Warning: ") and without_names in sentence
+        for sentence in describe_task(entrant_of("gd", task, Scope()))
+    )
 
 
 @pytest.mark.parametrize(
@@ -339,11 +344,18 @@ def test_it_catches_ids_that_are_rounded_into_one(monkeypatch):
 def test_raw_columns_are_named_once_with_what_mends_them(caplog):
     (raw,) = tasks_of(None, saved(AGES))
     assert caplog.text.count("'age' (up to") == 1 and "standardise=true, intercept=true" in caplog.text
-    assert [len(sentence) < 190 for sentence in raw.in_words if sentence.startswith("Warning: 'age'")] == [True]
+    assert [
+        len(sentence) < 190
+        for sentence in describe_task(entrant_of("gd", raw, Scope()))
+        if sentence.startswith("Warning: 'age'")
+    ] == [True]
     caplog.clear()
     (mended,) = tasks_of(None, "samples.csv(standardise=true, intercept=true)")
     assert not caplog.text
-    assert "with 3 features and the label 'label', the features standardised, with an intercept" in mended.in_words[0]
+    assert (
+        "with 3 features and the label 'label', the features standardised, with an intercept"
+        in describe_task(entrant_of("gd", mended, Scope()))[0]
+    )
 
 
 @pytest.mark.slow

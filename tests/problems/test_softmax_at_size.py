@@ -106,7 +106,7 @@ def test_runs_search_for_the_minimiser_only_if_they_measure_by_it(engine, search
 
 
 def test_tuning_for_an_accuracy_on_large_data_needs_no_minimiser(searches, monkeypatch):
-    monkeypatch.setattr("verify_rates._job.tuning.question.task.MUCH_DATA", 0)
+    monkeypatch.setattr("verify_rates._job.experiment.question.MUCH_DATA", 0)
     options = {"measure": "held_out_accuracy", "target": "70%", "engine": "numpy", "seeds": 4}
     experiment = vr.Experiment("sgd", draw(0), **options)
     tuned = tune_experiment(*to_tune(experiment, "held_out_accuracy", 200))

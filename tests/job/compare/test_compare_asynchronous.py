@@ -9,11 +9,11 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 from click.testing import CliRunner
+from entrants import sgd_on
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison
 from verify_rates._job.compare.staleness_summary import measure_shift
-from verify_rates._job.tuning.question.task import Task
 from verify_rates._support.screen import COLUMNS
 from verify_rates.cli import main
 from verify_rates.problems import get_problem
@@ -296,7 +296,7 @@ def test_weights_let_a_slow_worker_count_like_the_others(engine):
     links, shares = TRANSFER / np.array(factors), np.array(arrived.shares)
     rates = 1 / (SPEEDS + links + LATENCY)
     assert shares == pytest.approx(rates / rates.sum(), rel=0.01)
-    assert measure_shift(shares, Task(problem, convex=True, target=0.01)) > 0.01 > arrived.shift
+    assert measure_shift(shares, sgd_on(problem, convex=True).question) > 0.01 > arrived.shift
     assert "weigh more" not in str(result)
 
     given = {"links": links, "training": (problem, point.tuned_gamma, 1), "weights": 1 / (4 * shares)}
@@ -387,12 +387,12 @@ def test_an_asynchronous_run_gets_no_prediction_and_no_bound_but_its_rival_does(
 
 def test_the_shift_is_that_of_the_weighted_minimiser():
     problem = get_problem("quadratic(n=3, d=4, L=50, mu=1, zeta2_star=30)")
-    shares, task = np.array([0.6, 0.3, 0.1]), Task(problem, convex=True, target=0.01)
+    shares, task = np.array([0.6, 0.3, 0.1]), sgd_on(problem, convex=True).question
     at_zero = shares @ problem.grads(np.zeros(4))
     hessian = np.array([shares @ problem.grads(unit) - at_zero for unit in np.eye(4)])
     moved = np.linalg.solve(hessian, -at_zero) - problem.constants.x_star
-    assert measure_shift(shares, task) == pytest.approx(moved @ moved / task.values["D"], rel=0.011)
-    assert math.isnan(measure_shift(shares, Task(problem, convex=False, target=0.01)))
+    assert measure_shift(shares, task) == pytest.approx(moved @ moved / task.first_distance, rel=0.011)
+    assert math.isnan(measure_shift(shares, sgd_on(problem, convex=False).question))
 
 
 @pytest.mark.slow

@@ -7,11 +7,11 @@ from dataclasses import replace
 from typing import NamedTuple, get_type_hints
 
 import pytest
+from entrants import method_on
 from shipped import WITH_FLAGS
 
 import verify_rates as vr
-from verify_rates._job.tuning.question.entries import choose_compressor, read_entry
-from verify_rates.problems import get_problem
+from verify_rates._job.tuning.question.listed_methods import choose_compressor
 from verify_rates.solvers.method import methods
 
 PROBLEM = "quadratic(n=4, d=8, mu=0.5, sigma2=0.02, zeta2_star=0.01)"
@@ -26,7 +26,7 @@ def compared():
     """Those that run on one smooth function, with their usual values."""
     for name, method in methods().items():
         with suppress(vr.UsageError):
-            if method.program.ours and read_entry(name).operations.isdisjoint({"grad_of", "prox_of"}):
+            if method.program.ours and method_on(name).operations.isdisjoint({"grad_of", "prox_of"}):
                 yield name
 
 
@@ -72,8 +72,8 @@ def test_a_run_pays_for_its_steps_whatever_its_parameters_are_called(name):
     assert copy.points[0].tuned == pytest.approx(point.tuned, nan_ok=True)
     assert copy.traces[0].sent == pytest.approx(trace.sent, rel=1e-3)
 
-    entry = read_entry((name, given))
-    messages = choose_compressor(entry, get_problem(PROBLEM))
+    entry = method_on((name, given), PROBLEM)
+    messages = choose_compressor(entry)
     if any("first steps" in remark or "vary in length" in remark for remark in own.remarks):
         return  # they have no steady pace; test_a_warm_up_is_paid_for and the test of a hard threshold time these
     if name in WITH_FLAGS:

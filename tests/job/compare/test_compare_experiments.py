@@ -7,10 +7,10 @@ import shlex
 
 import pytest
 from click.testing import CliRunner
+from entrants import method_on
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison
-from verify_rates._job.tuning.question.entries import read_entry
 from verify_rates.cli import main
 from verify_rates.errors import Unsupported, UsageError
 
@@ -30,7 +30,7 @@ def assert_repeats(point):
 @pytest.mark.exhaustive(in_ci=["gd", "dd_ef_sgd"])
 @pytest.mark.parametrize("name", SAMPLE.split())
 def test_simulate_repeats_an_entrant(name):
-    draw, entry = random.Random(name), read_entry(name)
+    draw, entry = random.Random(name), method_on(name)
     values = {setting.name: draw.choice(setting.values[:3]) for setting in entry.settings if setting.when_off}
     values |= {"delta": draw.choice([0.25, 0.5])} if entry.compresses else {}
     asked = {

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
-from entrants import plan_of
+from entrants import entrant_of, sgd_on
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison, long_text
@@ -15,13 +15,10 @@ from verify_rates._job.compare.answer.result import Point
 from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.network import Network
 from verify_rates._job.pricing.settings import Setting
-from verify_rates._job.tuning.question.entries import read_entry
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates._job.tuning.ranking import fastest, is_undecided, tied
-from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.probes import has_momentum
 from verify_rates._job.tuning.runs.tuner import Tuner
-from verify_rates.problems import get_problem
 from verify_rates.solvers.method import Method
 
 NOISY = "quadratic(d=4, mu=0.5, sigma2=1)"
@@ -79,8 +76,8 @@ def said(result):
 
 def subject_of(method, problem="quadratic(d=4, n=4, mu=0.01)"):
     options = {"engine": "numpy", "topology": "ring"}
-    plan = plan_of(make_axes("1s", None, None), Network.read({"compute": "10ms", "size": "50MB"}), options)
-    return Entrant.of(read_entry(method), Task(get_problem(problem), True, 0.01), plan)
+    scope = Scope(make_axes("1s", None, None), Network.read({"compute": "10ms", "size": "50MB"}))
+    return entrant_of(method, sgd_on(problem, **options), scope)
 
 
 # --- the batch ---
@@ -137,7 +134,7 @@ def test_a_list_tunes_a_parameter_and_the_answer_says_so():
 def test_a_new_setting_needs_only_its_declaration():
     entrant = subject_of("heavy_ball")
     momentum = Setting("beta", (0.0, 0.3, 0.7, 0.99), lambda known, other: 0.0, "beta")
-    lattice = replace(entrant.search_space(entrant.plan.links[0]), settings=(momentum,))
+    lattice = replace(entrant.search_space(entrant.scope.links[0]), settings=(momentum,))
     measured = Tuner(entrant)
     measured.tune(lattice)
     assert dict(measured.leader_on(lattice)[0]) == {"beta": 0.7}
@@ -158,9 +155,9 @@ def test_momentum_is_seen_in_the_steps(method):
 @pytest.mark.parametrize("seed", range(4))
 def test_the_old_control_variates_of_sampled_workers_are_no_momentum(seed):
     options = {"engine": "numpy", "sampled": 2}
-    plan = plan_of(make_axes("1s", None, None), Network.read({"compute": "10ms", "size": "50MB"}), options, seed=seed)
-    task = Task(get_problem("quadratic(n=10)"), True, 0.01)
-    entrant = Entrant.of(read_entry("scaffold_sampled(H=2, p=0.2)"), task, plan)
+    scope = Scope(make_axes("1s", None, None), Network.read({"compute": "10ms", "size": "50MB"}))
+    task = sgd_on("quadratic(n=10)", seed=seed, **options)
+    entrant = entrant_of("scaffold_sampled(H=2, p=0.2)", task, scope)
     assert not has_momentum(entrant, entrant.mildest)
 
 

@@ -5,7 +5,7 @@ from dataclasses import replace
 from functools import cache
 
 import pytest
-from entrants import plan_of
+from entrants import entrant_of, sgd_on
 
 import verify_rates as vr
 from verify_rates._job.compare.proofs.band import FITTED, Band
@@ -15,9 +15,7 @@ from verify_rates._job.guarantees.premises.certificate import Premises
 from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.network import Network
 from verify_rates._job.pricing.settings import BATCHES
-from verify_rates._job.tuning.question.entries import read_entry
-from verify_rates._job.tuning.question.task import Task
-from verify_rates._job.tuning.runs.entrant import Entrant
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates.problems import get_problem
 from verify_rates.proofs_check.checker import Refused
 from verify_rates.solvers.method import get_method
@@ -25,7 +23,7 @@ from verify_rates.theory._lyapunov import checker_gate
 from verify_rates.theory._lyapunov.to_target import ToTarget
 
 pytestmark = pytest.mark.slow
-PLAN = plan_of(
+SCOPE = Scope(
     make_axes("1ms,1s", "10Gbit/s", None),
     Network.read({"size": "50MB", "compute": "10ms"}),
     formula_seconds=0,
@@ -37,13 +35,13 @@ SOLVER = 1.005  # two solves of one program differ by less than this factor
 @cache
 def task_of(convex, L=1):
     noise = {"sigma2": 2 * L**2, "zeta2_star": L**2, "zeta2_sup": 2 * L**2}
-    return Task(get_problem("hard", n=4, d=8, L=L, mu=0.1 * L, **noise), convex, target=0.02)
+    return sgd_on(get_problem("hard", n=4, d=8, L=L, mu=0.1 * L, **noise), convex, target=0.02)
 
 
-def band_of(method, task, plan=PLAN, link=0):
+def band_of(method, task, scope=SCOPE, link=0):
     """Return the band on one network, with its bound and its proved and forced seconds."""
-    axis = replace(plan.axes[0], values=plan.axes[0].values[link : link + 1])
-    entrant = Entrant.of(read_entry(method), task, replace(plan, axes=(axis,)))
+    axis = replace(scope.axes[0], values=scope.axes[0].values[link : link + 1])
+    entrant = entrant_of(method, task, replace(scope, axes=(axis,)))
     band = Band(entrant, {axis.links[0]: entrant.mildest})
     ((link, bound),) = band.bounds.items()
     return band, bound, band._prover.seconds(link, bound), band._forced.seconds(link, bound)
@@ -63,9 +61,9 @@ def test_short_steps_of_sgd_get_the_constants_of_the_descent_lemma(L):
 @pytest.mark.parametrize(("method", "convex"), [("local_sgd(H=4)", True), ("ef_sgd(delta=0.25)", False)])
 def test_the_finer_search_needs_no_more_steps_than_guarantee(method, convex):
     problem = "hard(n=4, d=8, sigma2=2, zeta2_star=1, zeta2_sup=2)" if convex else f"{SIGMOID[:-1]}, n=4)"
-    task = Task(get_problem(problem), convex, target=0.1)
+    task = sgd_on(get_problem(problem), convex, target=0.1)
     _, bound, _, _ = band_of(method, task, link=1)
-    run = {"accumulate": bound.choice[BATCHES], "measure": task.measure, "target": 0.1, "seeds": 1}
+    run = {"accumulate": bound.choice[BATCHES], "measure": task.asked.measure, "target": 0.1, "seeds": 1}
     checked = vr.guarantee(vr.Experiment(method, problem, **run), tune=False)
     assert checked.time_to()["proved_steps"] / 3 < bound.steps <= checked.time_to()["proved_steps"]
 
@@ -110,31 +108,31 @@ def test_the_proved_time_of_sgd_on_the_nonconvex_task_is_near_the_forced_one():
 
 
 def test_a_network_takes_the_better_bound_of_another_one(monkeypatch):
-    prover = Prover(entrant := Entrant.of(read_entry("gd"), task_of(True), PLAN), None, any_delta=False)
-    fast, slow = PLAN.links
+    prover = Prover(entrant := entrant_of("gd", task_of(True), SCOPE), None, any_delta=False)
+    fast, slow = SCOPE.links
     good = prover.prove(entrant.mildest)
     poor = good._replace(steps=1000 * good.steps)
     monkeypatch.setattr(prover, "_search", lambda space, _: poor if space.link == fast else good)
-    bounds = prover.find_fastest(dict.fromkeys(PLAN.links, entrant.mildest))
+    bounds = prover.find_fastest(dict.fromkeys(SCOPE.links, entrant.mildest))
     assert bounds[fast] is bounds[slow] is good
 
 
 @pytest.mark.exhaustive(in_ci=["gd-logistic", "gd-ridge"])
 @pytest.mark.parametrize(("method", "loss"), [("gd", "logistic"), ("local_sgd(H=16)", "logistic"), ("gd", "ridge")])
 def test_minibatches_of_a_convex_loss_get_the_noise_at_the_minimiser(method, loss, monkeypatch):
-    task, plan = Task(get_problem(loss, lam=0.01, n=4, batch=8), True, target=0.01), replace(PLAN, batches=(1,))
-    *_, seconds, forced = band_of(method, task, plan)
+    task, scope = sgd_on(get_problem(loss, lam=0.01, n=4, batch=8), True, target=0.01), replace(SCOPE, batches=(1,))
+    *_, seconds, forced = band_of(method, task, scope)
     assert forced <= seconds < math.inf
     if loss == "logistic":  # ridge has no bounded variance to compare with
         monkeypatch.setattr(assumptions, "noise_at_minimiser", lambda _: None)
-        assert 3 * seconds < band_of(method, task, plan)[2]
+        assert 3 * seconds < band_of(method, task, scope)[2]
 
 
 @pytest.mark.exhaustive
 def test_local_steps_are_proved_about_as_fast_as_guarantee_proves_them():
     """As one sum, they take four times as long, and fall behind SGD."""
-    problem, plan = get_problem("logistic", lam=0.01, n=8, batch=8), replace(PLAN, batches=(1,))
-    _, bound, _, _ = band_of("local_sgd(H=16)", Task(problem, True, target=0.1), plan)
+    problem, scope = get_problem("logistic", lam=0.01, n=8, batch=8), replace(SCOPE, batches=(1,))
+    _, bound, _, _ = band_of("local_sgd(H=16)", sgd_on(problem, True, target=0.1), scope)
     run = vr.simulate("local_sgd", problem, {"H": 16, "gamma": 1.3}, steps=64, measures="distance", engine="numpy")
     assert bound.steps <= 1.5 * vr.guarantee(run).time_to(0.1)["proved_steps"]
 
@@ -145,11 +143,11 @@ def test_delays_that_vary_are_fitted(monkeypatch):
     monkeypatch.setattr(
         "verify_rates._job.guarantees.proofs.cache.require_fit", lambda bounds, _: tested.extend(bounds)
     )
-    plan = replace(PLAN, batches=(1,), any_delays=True)
-    task = Task(get_problem("logistic", lam=0.1, n=4), convex=True, target=0.1)
-    entrant = Entrant.of(read_entry("dd_ef_sgd(tau=3, compressor=topk:50%)"), task, plan)
-    band = Band(entrant, dict.fromkeys(plan.links, entrant.mildest), any_delta=True)
-    assert band.stated.law.theorem.problem["delays"] == "any" and band.bounds[plan.links[0]].rate
+    scope = replace(SCOPE, batches=(1,), any_delays=True)
+    task = sgd_on(get_problem("logistic", lam=0.1, n=4), convex=True, target=0.1)
+    entrant = entrant_of("dd_ef_sgd(tau=3, compressor=topk:50%)", task, scope)
+    band = Band(entrant, dict.fromkeys(scope.links, entrant.mildest), any_delta=True)
+    assert band.stated.law.theorem.problem["delays"] == "any" and band.bounds[scope.links[0]].rate
     assert tested and all("delays" in Premises.of(rate).problem["picked"] for rate in tested)
 
 
@@ -169,8 +167,8 @@ SIGMOID = "sigmoid(data=digits_squares, lam=5e-5, batch=8, shards=label)"
 )
 def test_no_bound_of_the_former_search_has_risen(method, problem, target, released_steps):
     """The steps are those of 1.10.0."""
-    plan, task = replace(PLAN, batches=(1,)), Task(get_problem(problem, n=4), problem != SIGMOID, target)
-    _, bound, _, _ = band_of(method, task, plan, link=1)
+    scope, task = replace(SCOPE, batches=(1,)), sgd_on(get_problem(problem, n=4), problem != SIGMOID, target)
+    _, bound, _, _ = band_of(method, task, scope, link=1)
     assert bound.steps <= released_steps
 
 

@@ -4,10 +4,12 @@ import math
 
 import numpy as np
 import pytest
+from entrants import entrant_of, sgd_on
 
 import verify_rates as vr
-from verify_rates._job.pricing.settings import BATCH_COUNTS
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.compare.proofs.stated import constants_at
+from verify_rates._job.pricing.settings import BATCH_COUNTS, BATCHES
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates.problems._gradient_accumulation import batches_of_full_pass, with_full_passes
 
 ROWS, BATCH = 80, 8
@@ -39,10 +41,11 @@ def test_tuned_sgd_is_as_fast_as_gradient_descent_at_the_same_price_for_a_row(wo
     ("counts", "full_pass"), [(BATCH_COUNTS, 11), ((1, 16), 11), ((1, 8), math.inf), ((16,), math.inf)]
 )
 def test_the_largest_worker_sets_the_price_and_a_fixed_count_stays_as_given(counts, full_pass):
-    task = Task(noisy_labels(sizes=(20, 81), batch=BATCH), convex=True, target=0.01).with_full_pass(counts)
-    assert task.full_pass == full_pass
-    assert task.problem_at(8).stochastic
-    assert task.problem_at(11).stochastic == (task.values_at(11)["sigma2"] > 0) == math.isinf(full_pass)
+    entrant = entrant_of("gd", sgd_on(noisy_labels(sizes=(20, 81), batch=BATCH)), Scope(batches=counts))
+    assert entrant.full_pass == full_pass
+    assert entrant.runner.problem_at({BATCHES: 8}).stochastic
+    has_noise = constants_at(entrant, {BATCHES: 11})["sigma2"] > 0
+    assert entrant.runner.problem_at({BATCHES: 11}).stochastic == has_noise == math.isinf(full_pass)
 
 
 def test_added_noise_has_no_full_pass():

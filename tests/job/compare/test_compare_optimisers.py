@@ -6,13 +6,13 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
+from entrants import methods_of
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import long_text
 from verify_rates._job.compare.answer.result import Basis
 from verify_rates._job.compare.study import StudyBuilder
 from verify_rates._job.guarantees import run_rate
-from verify_rates._job.tuning.question.entries import read_entries
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.topologies import get_topology
 from verify_rates.theory._time_complexity.step_price import StepPricer
@@ -59,10 +59,10 @@ class Accepted(Exception):
 def test_compare_accepts_the_optimiser(slug, monkeypatch):
     def instead_of_runs(studying):
         entrant = studying.entrant
-        lattice = entrant.search_space(entrant.plan.axes[0].links[0])
+        lattice = entrant.search_space(entrant.scope.axes[0].links[0])
         assert 0 < lattice.seconds_per_step(lattice.mildest) < math.inf
-        assert entrant.runner.eps(entrant.task) > 0
-        assert entrant.task.allocates == (slug == "resource_allocation")
+        assert entrant.runner.eps() > 0
+        assert entrant.allocates == (slug == "resource_allocation")
         raise Accepted
 
     monkeypatch.setattr(StudyBuilder, "results", instead_of_runs)
@@ -137,7 +137,7 @@ def test_a_full_gradient_costs_as_much_as_all_batches():
 
 
 def test_ab_training_is_not_tuned_into_plain_sgd():
-    (entry,) = read_entries("ab_training", [])
+    (entry,) = methods_of("ab_training")
     assert entry.fixed["H"] > entry.fixed["full"]
 
 

@@ -8,7 +8,7 @@ import pytest
 from click.testing import CliRunner
 
 import verify_rates as vr
-from verify_rates._job.tuning.question import task
+from verify_rates._job.experiment import question
 from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates.cli import main
 from verify_rates.problems import get_problem
@@ -78,7 +78,7 @@ def test_what_needs_runs_is_refused(option):
 @pytest.mark.parametrize("is_large", [False, True])
 def test_the_prediction_is_shown_before_the_first_long_run(is_large, no_runs, monkeypatch, caplog):
     monkeypatch.setenv("VERIFY_RATES_PROGRESS", "1")
-    monkeypatch.setattr(task, "WIDE", 3 if is_large else 4)
+    monkeypatch.setattr(question, "WIDE", 3 if is_large else 4)
     with pytest.raises(Ran):
         vr.compare("gd", **QUESTION)
     assert ("an estimate from a quadratic model" in caplog.text) == is_large

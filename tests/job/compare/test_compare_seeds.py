@@ -4,15 +4,14 @@ import math
 
 import numpy as np
 import pytest
+from entrants import runner_of, sgd_on
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison
 from verify_rates._job.compare.answer.result import Basis, Point, Study
 from verify_rates._job.pricing.settings import Choice
-from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs.runner import Record, Run, Runner
 from verify_rates.problems import get_problem
-from verify_rates.solvers.method import get_method
 
 QUESTION = {"problem": "quadratic(d=2, mu=0.5, sigma2=1)", "latency": "1s", "prove": False, "engine": "numpy"}
 
@@ -47,8 +46,8 @@ def test_many_seeds_measure_the_time_and_its_trace_unless_the_user_has_fixed_the
 
 @pytest.mark.slow
 def test_a_time_that_many_seeds_do_not_reach_is_withdrawn(monkeypatch):
-    def without_progress(runner, task, run, record=Runner.new_record):
-        steps, values, drifts, _ = record(runner, task, run._replace(seeds=min(run.seeds, 8)))
+    def without_progress(runner, run, record=Runner.new_record):
+        steps, values, drifts, _ = record(runner, run._replace(seeds=min(run.seeds, 8)))
         return Record(steps, values if run.seeds <= 16 else np.full_like(values, values[0, 0]), drifts)
 
     monkeypatch.setattr(Runner, "new_record", without_progress)
@@ -59,20 +58,20 @@ def test_a_time_that_many_seeds_do_not_reach_is_withdrawn(monkeypatch):
 
 
 def test_the_seeds_of_a_model_run_only_once(monkeypatch):
-    task = Task(get_problem(QUESTION["problem"]), True, 0.01)
-    runner = Runner(get_method("gd"), "distance", "last", options={"engine": "numpy"})
+    task = sgd_on(get_problem(QUESTION["problem"]), True, 0.01)
+    runner = runner_of("gd", task, options={"engine": "numpy"})
     run = Run(Choice({}), 0.1, steps=4, every=2, seeds=4, seed=0)
-    whole = runner.new_record(task, run)
+    whole = runner.new_record(run)
     made = []
 
-    def counted(runner, task, run, trials, of_trials=Runner._run_seeds):
+    def counted(runner, run, trials, of_trials=Runner._run_seeds):
         made.extend(trials)
-        return of_trials(runner, task, run, trials)
+        return of_trials(runner, run, trials)
 
     monkeypatch.setattr(type(task.problem), "runs_on_arrays", True, raising=False)
     monkeypatch.setattr(Runner, "_run_seeds", counted)
-    runner.record(task, run._replace(seeds=2))
-    assert runner.record(task, run).values == pytest.approx(whole.values)
+    runner.record(run._replace(seeds=2))
+    assert runner.record(run).values == pytest.approx(whole.values)
     assert made == [0, 1, 2, 3]
 
 

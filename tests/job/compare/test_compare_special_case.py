@@ -3,17 +3,14 @@
 from typing import NamedTuple
 
 import pytest
-from entrants import plan_of
+from entrants import entrant_of, sgd_on
 
 import verify_rates as vr
 from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.network import Network
-from verify_rates._job.tuning.question.entries import read_entry
-from verify_rates._job.tuning.question.task import Task
-from verify_rates._job.tuning.runs.entrant import Entrant
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates._job.tuning.runs.special_case import find_sgd_case
-from verify_rates.problems import get_problem
 from verify_rates.solvers.method import Method
 
 NOISY = "quadratic(d=4, n=4, mu=0.5, sigma2=0.5, zeta2_star=1)"
@@ -56,12 +53,8 @@ def rarely_rests(s, w, h, t):
 
 
 def values_of_sgd(method, topology="ring", problem=NOISY):
-    plan = plan_of(
-        make_axes("1s", None, None),
-        Network.read({"compute": "10ms", "size": "50MB"}),
-        {"engine": "numpy", "topology": topology},
-    )
-    found = find_sgd_case(Entrant.of(read_entry(method), Task(get_problem(problem), True, 0.01), plan))
+    scope = Scope(make_axes("1s", None, None), Network.read({"compute": "10ms", "size": "50MB"}))
+    found = find_sgd_case(entrant_of(method, sgd_on(problem, engine="numpy", topology=topology), scope))
     return found and dict(found.values)
 
 
@@ -103,9 +96,9 @@ def test_gossip_is_sgd_only_if_the_workers_agree_whatever_their_curvatures(metho
 def test_no_run_of_sgd_is_made_twice_and_no_method_is_slower_than_its_special_case(monkeypatch):
     made = []
 
-    def counted(runner, task, run, new_record=Runner.new_record):
+    def counted(runner, run, new_record=Runner.new_record):
         made.append((runner.method.name, run))
-        return new_record(runner, task, run)
+        return new_record(runner, run)
 
     monkeypatch.setattr(Runner, "new_record", counted)
     sgd, *others = vr.compare(["gd", "local_sgd", "ef_sgd"], **QUESTION).studies

@@ -2,10 +2,10 @@
 
 import numpy as np
 import pytest
+from entrants import method_on
 from sklearn.datasets import load_breast_cancer
 
 import verify_rates as vr
-from verify_rates._job.tuning.question.entries import read_entry
 
 QUICK = {"latency": "1s", "bandwidth": "1Gbit/s", "prove": False, "accumulate": 1}
 
@@ -35,7 +35,7 @@ def test_a_tuned_run_stays_at_its_target(method, hyper, compressor, loss, measur
 @pytest.mark.slow
 def test_only_an_open_outer_rate_under_a_delay_of_rounds_is_tuned():
     def outer_rates(method):
-        return [setting.name for setting in read_entry(method).settings if setting.only_with]
+        return [setting.name for setting in method_on(method).settings if setting.only_with]
 
     assert all(outer_rates(method) == ["alpha"] for method in ("co2", "co2_adam(tau=1)", "diloco(compressed=2)"))
     assert not any(map(outer_rates, ("co2(tau=0)", "co2(alpha=1)", "co2(alpha=[0.5, 1])", "streaming_diloco", "lasgd")))

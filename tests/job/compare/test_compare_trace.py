@@ -7,6 +7,7 @@ from dataclasses import replace
 
 import pytest
 from click.testing import CliRunner
+from entrants import methods_of
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison
@@ -14,7 +15,6 @@ from verify_rates._job.compare.answer.race import long_text
 from verify_rates._job.compare.answer.result import Point
 from verify_rates._job.compare.trace_comparison import _take_faster_points
 from verify_rates._job.pricing.bandwidth_trace import read_recording
-from verify_rates._job.tuning.question.entries import read_entries
 from verify_rates._job.tuning.ranking import fastest
 from verify_rates.cli import main
 from verify_rates.cli._common.replay_line import describe_next_commands
@@ -114,7 +114,7 @@ def in_a_line(text):
     ],
 )
 def test_the_controller_brings_each_static_rival_once(named, labels):
-    entries = read_entries(named, [])
+    entries = methods_of(named)
     assert [entry.label for entry in entries] == labels
     assert [entry.label for entry in entries if entry.is_in_hindsight] == ["dd_ef_sgd"]
 

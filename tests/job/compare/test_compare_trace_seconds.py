@@ -6,7 +6,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from entrants import plan_of, tasks_of
+from entrants import entrant_of, sgd_on
 
 import verify_rates as vr
 from verify_rates._job.compare import deco_bound
@@ -15,7 +15,7 @@ from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.bandwidth_trace import read_recording
 from verify_rates._job.pricing.network import Network
 from verify_rates._job.pricing.settings import BATCHES, Choice
-from verify_rates._job.tuning.question.entries import read_entry
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates._job.tuning.runs.deco_controller import AdaptiveDeco, StaticDeco
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.runner import Run
@@ -35,14 +35,14 @@ def subject_on(trace, method, kind=Entrant, latency=None, **network):
     recording = read_recording(trace, None, latency, None)
     given = {"compute": COMPUTE, "size": 4 * ENTRIES, "collective": None, "encode": 0.0, "link": "fifo"} | network
     axes = make_axes(*recording.ranges(latency, None), None)
-    plan = plan_of(axes, replace(Network.read(given), recording=recording), {"engine": "numpy", "topology": "ring"})
-    (task,) = tasks_of(f"quadratic(d={D}, mu=0.1, sigma2=0.1, zeta2_star=1)", None, 4, 0.01, measure="distance")
-    return kind.converted_from(Entrant.of(read_entry(method), task, plan))
+    scope = Scope(axes, replace(Network.read(given), recording=recording))
+    task = sgd_on(f"quadratic(n=4, d={D}, mu=0.1, sigma2=0.1, zeta2_star=1)", engine="numpy", topology="ring")
+    return kind.converted_from(entrant_of(method, task, scope))
 
 
 def seconds_of(entrant, steps, **settings):
     """The mean over the starts, and the seconds from each."""
-    link, choice = entrant.plan.links[0], Choice(settings)
+    link, choice = entrant.scope.links[0], Choice(settings)
     return entrant.costs.seconds(link, choice, steps), *entrant.costs.seconds_by_start(link, choice, steps)
 
 
@@ -140,8 +140,8 @@ def controller(trace, start, every, compute):
 def test_a_static_choice_takes_the_seconds_of_a_plain_loop(trace, tau, share, batches):
     entrant = subject_on(trace, "dd_ef_sgd", latency=None if trace is ROUGH else 0.3)
     read, starts = (
-        entrant.plan.network.recording.scaled_to(entrant.plan.links[0]),
-        entrant.plan.network.recording.starts,
+        entrant.scope.network.recording.scaled_to(entrant.scope.links[0]),
+        entrant.scope.network.recording.starts,
     )
     loops = [plain_loop(read, start, 80, lambda *_: (tau, share), batches * COMPUTE)[0] for start in starts]
     each = as_far_as_on_a_steady_link(read, 70, tau, share, batches * COMPUTE, loops)
@@ -181,8 +181,8 @@ def test_on_a_constant_link_the_controller_is_its_static_rival():
     assert seconds_of(adaptive, 100) == pytest.approx(seconds_of(static, 100))
     run = Run(Choice(static.complete({})), 0.1, 40, 4, 3, 7)
     assert run.settings["delta"] < 1
-    expected = static.runner.record(static.task, run).values
-    assert adaptive.runner.record(adaptive.task, run).values == pytest.approx(expected, rel=1e-12)
+    expected = static.runner.record(run).values
+    assert adaptive.runner.record(run).values == pytest.approx(expected, rel=1e-12)
 
 
 @pytest.mark.parametrize(("bandwidth", "is_dense"), [("2Mbit/s", False), ("1Gbit/s", True)])
@@ -221,8 +221,8 @@ def test_a_changing_delay_takes_the_theorem_for_any_delays(monkeypatch):
 
 def test_a_run_of_the_controller_applies_every_message_once():
     entrant, gamma, steps = subject_on(ROUGH, "deco_sgd(every=2)", AdaptiveDeco), 0.05, 50
-    problem = entrant.task.problem
-    record = entrant.runner.record(entrant.task, Run(Choice(entrant.complete({})), gamma, steps, 1, 3, 5))
+    problem = entrant.problem
+    record = entrant.runner.record(Run(Choice(entrant.complete({})), gamma, steps, 1, 3, 5))
     changes = set()
     for trial, (delays, shares) in enumerate(
         zip(*(each[:3] for each in entrant.delays_and_deltas(1, steps)), strict=True)
@@ -273,10 +273,10 @@ def test_other_methods_take_the_seconds_of_the_event_simulation(method, settings
         "size": 4 * ENTRIES,
         "n": 4,
         **network,
-        **entrant.plan.worker_options(entrant.entry),
+        **entrant.worker_options,
     }
     given |= {"compressor": f"topk:{ENTRIES // 8}"} if "delta" in settings else {}
-    traces = [from_start(ROUGH, start) for start in entrant.plan.network.recording.starts]
+    traces = [from_start(ROUGH, start) for start in entrant.scope.network.recording.starts]
 
     def beginnings(trace):
         events = vr.run_along(method, hyper, trace, steps=32, **given).events
@@ -304,15 +304,15 @@ def test_other_methods_take_the_seconds_of_the_event_simulation(method, settings
 @pytest.mark.parametrize("steps", [1, 36, 1000])
 def test_a_constant_trace_has_the_price_of_the_steady_link(method, settings, network, steps):
     entrant = subject_on(constant("1Mbit/s", "500ms"), method, **network)
-    at_means = replace(entrant.plan.network, recording=None)
-    usual = Entrant.of(entrant.entry, entrant.task, replace(entrant.plan, network=at_means))
+    at_means = replace(entrant.scope.network, recording=None)
+    usual = Entrant.of(entrant, replace(entrant.scope, network=at_means))
     expected = usual.costs.seconds(usual.plan.links[0], Choice(settings), steps)
     assert np.array(seconds_of(entrant, steps, **settings)) == pytest.approx(expected, rel=1e-9)
 
 
 def test_a_transfer_that_ends_as_an_outage_begins_does_not_wait_for_it():
     entrant = subject_on(ROUGH, "gd", size=1e5, compute=0.1)
-    link, choice = entrant.plan.links[0], Choice({})
+    link, choice = entrant.scope.links[0], Choice({})
     question = entrant.costs.time_line(link, choice)
     trace = Trace((0, 0.3), (4e6, 0), (0, 0), 10)
     seconds = seconds_along(entrant.costs._task_list(question, choice, 2), question.costs, trace, 0, 2)

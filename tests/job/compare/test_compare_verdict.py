@@ -5,7 +5,7 @@ from contextlib import suppress
 
 import numpy as np
 import pytest
-from entrants import plan_of
+from entrants import entrant_of, runner_of, sgd_on
 from planted import TRUE, Planted
 
 import verify_rates as vr
@@ -15,11 +15,9 @@ from verify_rates._job.compare.proofs.stated import StatedBound
 from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.messages import Messages
 from verify_rates._job.pricing.network import Network
-from verify_rates._job.tuning.question.entries import Entry
-from verify_rates._job.tuning.question.task import Task
-from verify_rates._job.tuning.runs.curves import Curve, running_mean
-from verify_rates._job.tuning.runs.entrant import Entrant
-from verify_rates._job.tuning.runs.runner import Convergence, Runner
+from verify_rates._job.tuning.question.scope import Scope
+from verify_rates._job.tuning.runs.curves import Curve
+from verify_rates._job.tuning.runs.runner import Convergence
 from verify_rates._job.tuning.runs.step_size_search import (
     Ending,
     Start,
@@ -28,7 +26,6 @@ from verify_rates._job.tuning.runs.step_size_search import (
 )
 from verify_rates.problems import get_problem
 from verify_rates.problems.base import FAMILIES
-from verify_rates.solvers.method import get_method
 from verify_rates.theory._lyapunov.rate_result import Rate
 from verify_rates.theory._time_complexity.claim_law import law_of_claim
 from verify_rates.theory.claims import claims
@@ -37,9 +34,9 @@ NOISY = {"noise": True, "per_worker": True}
 
 
 def verdict_of(law, convex=True):
-    task = Task(get_problem("hard(sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)"), convex, 0.05)
-    plan = plan_of(make_axes("100ms", None, None), Network.read({"compute": "10ms", "size": "50MB"}))
-    return verdict._by_search(StatedBound(Entrant.of(Entry(law.method, {}), task, plan), law, {}, {}))
+    task = sgd_on(get_problem("hard(sigma2=0.01, zeta2_star=0.01, zeta2_sup=0.02)"), convex, 0.05)
+    scope = Scope(make_axes("100ms", None, None), Network.read({"compute": "10ms", "size": "50MB"}))
+    return verdict._by_search(StatedBound(entrant_of(law.method, task, scope), law, {}, {}))
 
 
 def asked(claim, *methods, problem="hard(sigma2=0.01)"):
@@ -138,7 +135,7 @@ def test_no_true_claim_of_the_catalogue_is_contradicted():
 
 def curve_of(errors):
     errors = np.array([errors], float)
-    return Curve(np.arange(errors.shape[1]), errors, errors, eps=1.0, period=1)
+    return Curve(np.arange(errors.shape[1]), errors, eps=1.0, period=1)
 
 
 def test_an_accuracy_must_last():
@@ -147,21 +144,16 @@ def test_an_accuracy_must_last():
     assert curve_of([9, 9, 9, 9, 9, 9, 9, 0.5]).steps_to_accuracy() == math.inf
 
 
-def test_a_running_mean_from_few_records_is_exact_on_a_line():
-    terms = np.linspace(10, 1, 13)[None]
-    assert running_mean(terms[:, ::4], 4)[0, 1:] == pytest.approx([terms[0, :k].mean() for k in (4, 8, 12)])
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize(("eta", "ending"), [(0.2, Ending.REACHED), (0.5, Ending.DIVERGES)])
 def test_a_run_that_passes_the_accuracy_before_its_workers_drift_apart_has_no_time(eta, ending):
     # At eta = 0.5 the mean is accurate after 13 steps, and the error passes 1e30 after 3,000.
-    task = Task(get_problem("logistic(n=8, lam=0.01, shards=label)"), convex=True, target=1e-4)
+    task = sgd_on(get_problem("logistic(n=8, lam=0.01, shards=label)"), convex=True, target=1e-4)
     messages = Messages.of("topk:25%", task.problem.d)
-    runner = Runner(get_method("cold"), "distance", "last", messages, options={"topology": "ring"})
+    runner = runner_of("cold", task, messages=messages, options={"topology": "ring"})
     settings = {"eta": eta, "delta": 8 / 30}
-    assert runner.run_to_accuracy(task, settings, 18.14, runner.eps(task), 40, fresh=False).steps < 20
-    assert StepSizeSearch(runner, task, settings, runner.eps(task)).measure_at_or_below(18.14, 17).ending is ending
+    assert runner.run_to_accuracy(settings, 18.14, runner.eps(), 40, fresh=False).steps < 20
+    assert StepSizeSearch(runner, settings, runner.eps()).measure_at_or_below(18.14, 17).ending is ending
 
 
 @pytest.mark.slow
@@ -169,7 +161,7 @@ def test_a_run_that_passes_the_accuracy_before_its_workers_drift_apart_has_no_ti
 def test_a_run_that_passes_the_accuracy_before_its_delay_makes_it_diverge_has_no_time(convex):
     # With tau = 1 the steps are stable up to 1/L.  The start has next to nothing in the steep direction.
     curvatures, minimiser = np.array([1.0, 0.05]), np.array([1e-4, 1.0])
-    constants = {"L": 1.0, "mu": 0.05, "x_star": minimiser, "f_star": 0.0}
+    constants = {"L": 1.0, "mu": 0.05 if convex else 0.0, "x_star": minimiser, "f_star": 0.0}
     problem = vr.make_problem(
         "flat_start",
         1,
@@ -179,13 +171,13 @@ def test_a_run_that_passes_the_accuracy_before_its_delay_makes_it_diverge_has_no
         constants=constants,
     )
     FAMILIES.pop("flat_start")
-    task = Task(problem, convex=convex, target=0.05)
-    runner = Runner(get_method("delayed_sgd"), task.measure, "last", options={"engine": "numpy"})
-    settings, eps = {"tau": 1}, runner.eps(task)
-    assert runner.run_to_accuracy(task, settings, 1.09, eps, 100, fresh=False).steps < 30
-    assert runner.run_to_accuracy(task, settings, 1.09, eps, 100, fresh=True).diverged
-    assert runner.run_to_accuracy(task, settings, 0.99, eps, 100, fresh=True).steps < 35
-    runs = StepSizeSearch(runner, task, settings, eps)
+    task = sgd_on(problem, convex=convex, target=0.05)
+    runner = runner_of("delayed_sgd", task, options={"engine": "numpy"})
+    settings, eps = {"tau": 1}, runner.eps()
+    assert runner.run_to_accuracy(settings, 1.09, eps, 100, fresh=False).steps < 30
+    assert runner.run_to_accuracy(settings, 1.09, eps, 100, fresh=True).diverged
+    assert runner.run_to_accuracy(settings, 0.99, eps, 100, fresh=True).steps < 35
+    runs = StepSizeSearch(runner, settings, eps)
     found = runs.search(Start(1.09, 30, is_close=True), 1000)
     assert found.gamma > 1
     assert 0.9 < runs.confirm(found).gamma <= 1
@@ -201,9 +193,9 @@ def test_a_refined_step_size_must_repeat_its_refined_time():
                 steps = 1850
             return Convergence(steps, 0.01, False, [], None, steps)
 
-    task = Task(get_problem("quadratic(L=1, mu=0.1)"), convex=True, target=0.01)
-    runner = Runner(get_method("gd"), "distance", "mean", options={"engine": "numpy"})
-    runs = Hovering(runner, task, {}, 0.01)
+    task = sgd_on(get_problem("quadratic(L=1, mu=0.1)"), convex=True, target=0.01)
+    runner = runner_of("gd", task, options={"engine": "numpy"})
+    runs = Hovering(runner, {}, 0.01)
     confirmed = runs.confirm(Tuned(1.0, runs.run(1.0, 3000, fresh=False), 3000, Ending.REACHED))
     assert confirmed.gamma == pytest.approx(2 ** (3 / 8 - 1 / 2)) and confirmed.convergence.steps < 1850
 
@@ -217,9 +209,9 @@ def test_without_convexity_far_shorter_steps_are_tried_before_longer_runs():
             error = 0.05 if gamma == 1 else 0.1
             return Convergence(steps if steps <= horizon else math.inf, error, False, [], None, steps)
 
-    task = Task(get_problem("quadratic(L=1, mu=0.1)"), convex=False, target=0.01)
-    runner = Runner(get_method("gd"), "grad_norm", "last", options={"engine": "numpy"})
-    found = Parted(runner, task, {}, 0.01).search(Start(1.0, 100, is_close=False), math.inf)
+    task = sgd_on(get_problem("quadratic(L=1, mu=0)"), convex=False, target=0.01)
+    runner = runner_of("gd", task, options={"engine": "numpy"})
+    found = Parted(runner, {}, 0.01).search(Start(1.0, 100, is_close=False), math.inf)
     assert found.ending is Ending.REACHED and found.horizon == 200
 
 
@@ -232,14 +224,14 @@ def test_co2_arrives_on_the_sigmoid_loss_far_below_its_first_learning_rate():
 
 @pytest.mark.slow
 def test_a_slow_run_is_not_taken_for_one_that_diverges():
-    task = Task(get_problem("quadratic(L=1, mu=0.1)"), convex=True, target=0.01)
-    runner = Runner(get_method("gd"), "distance", "last", options={"engine": "numpy"})
-    assert not runner.diverges_later(task, {}, 1e-4, runner.eps(task), 200_000)
+    task = sgd_on(get_problem("quadratic(L=1, mu=0.1)"), convex=True, target=0.01)
+    runner = runner_of("gd", task, options={"engine": "numpy"})
+    assert not runner.diverges_later({}, 1e-4, runner.eps(), 200_000)
 
 
 @pytest.mark.slow
 def test_tuning_takes_no_step_at_which_the_workers_drift_apart():
-    task = Task(get_problem("quadratic(n=8, zeta2_star=1)"), convex=True, target=1e-3)
-    runner = Runner(get_method("d_psgd"), "distance", "last", options={"topology": "ring", "engine": "numpy"})
-    found = StepSizeSearch(runner, task, {}, runner.eps(task)).search(Start(1.0, 100, is_close=False), math.inf)
+    task = sgd_on(get_problem("quadratic(n=8, zeta2_star=1)"), convex=True, target=1e-3)
+    runner = runner_of("d_psgd", task, options={"topology": "ring", "engine": "numpy"})
+    found = StepSizeSearch(runner, {}, runner.eps()).search(Start(1.0, 100, is_close=False), math.inf)
     assert found.gamma == pytest.approx(0.5)  # the ring is stable up to 2/3

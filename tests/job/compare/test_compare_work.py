@@ -52,7 +52,7 @@ def test_a_study_logs_all_its_stages(monkeypatch):
 
 def test_sgd_comes_first_and_then_the_longest_study(monkeypatch):
     pieces, _ = planned(monkeypatch, ["heavy_ball", "local_sgd", "gd"], jobs=1)
-    assert [piece.args[0].entry.label for piece in pieces] == ["gd", "local_sgd", "heavy_ball"]
+    assert [piece.args[0].label for piece in pieces] == ["gd", "local_sgd", "heavy_ball"]
 
 
 @pytest.mark.slow

@@ -7,6 +7,7 @@ import pickle
 import numpy as np
 import pytest
 from click.testing import CliRunner
+from entrants import methods_of
 from test_compare_trace_seconds import (
     COMPUTE,
     ENTRIES,
@@ -23,7 +24,6 @@ from test_compare_trace_seconds import (
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison, long_text
 from verify_rates._job.pricing.settings import Choice
-from verify_rates._job.tuning.question.entries import read_entries
 from verify_rates._job.tuning.runs.deco_controller import AdaptiveDeco
 from verify_rates._job.tuning.runs.runner import Run
 from verify_rates.cli import main
@@ -56,7 +56,7 @@ def as_deco(step, bandwidth, latency, compute):
 
 
 def without_static_rivals(patch):
-    patch.setattr("verify_rates._job.tuning.question.entries._add_static_rivals", list)
+    patch.setattr("verify_rates._job.tuning.question.listed_methods._add_static_rivals", list)
 
 
 @pytest.fixture(scope="module")
@@ -110,7 +110,7 @@ def test_a_third_rule_takes_the_seconds_and_the_errors_of_a_plain_loop():
     assert seconds_of(entrant, steps) == summed_up([ready[-1] for ready, _ in loops])
     assert len(set(loops[0][1])) > 3
 
-    problem, (gens, _) = entrant.task.problem, generators(4, 5, 0)
+    problem, (gens, _) = entrant.problem, generators(4, 5, 0)
     x, e, under_way, errors = np.zeros(D), np.zeros((4, D)), [], []
     for tau, delta in loops[0][1]:
         p = e + problem.grads(x, gens)
@@ -120,7 +120,7 @@ def test_a_third_rule_takes_the_seconds_and_the_errors_of_a_plain_loop():
         while len(under_way) > tau:
             x = x - gamma * under_way.pop(0)
         errors.append(np.sum((x - problem.constants.x_star) ** 2))
-    record = entrant.runner.record(entrant.task, Run(Choice(entrant.complete({})), gamma, steps, 1, 3, 5))
+    record = entrant.runner.record(Run(Choice(entrant.complete({})), gamma, steps, 1, 3, 5))
     assert record.values[0, 1:] == pytest.approx(errors, rel=1e-9)
 
 
@@ -203,7 +203,7 @@ def test_different_rules_of_one_name_are_told_apart():
         return lambda step, bandwidth, latency: (tau, 0.5)
 
     first, second = (("deco_sgd", {"rule": with_delay(tau)}) for tau in (0, 3))
-    labels = [entry.label for entry in read_entries([first, second], (), None)]
+    labels = [entry.label for entry in methods_of([first, second])]
     assert labels[:2] == ["deco_sgd(rule=lambda)", "deco_sgd(rule=lambda 2)"]
     with pytest.raises(vr.UsageError, match="given twice"):
-        read_entries([first, first], (), None)
+        methods_of([first, first])

@@ -6,7 +6,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates._job.tuning.question.plan import Plan
+from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates.solvers._engine import engine_choice
 from verify_rates.solvers._engine.batch import layout
 from verify_rates.solvers._wire.rounded_means import RoundTo8Bits
@@ -63,13 +63,13 @@ def test_rounded_runs_have_no_bound_also_in_a_sweep():
 
 @pytest.mark.exhaustive
 def test_tuned_runs_are_rounded_too(monkeypatch):
-    formats, run_options = [], Plan.run_options
+    formats, record = [], Runner.record
 
-    def watched(plan, entry):
-        formats.append(run_options(plan, entry).get("wire_dtype"))
-        return run_options(plan, entry)
+    def watched(runner, run):
+        formats.append(runner.options.get("wire_dtype"))
+        return record(runner, run)
 
-    monkeypatch.setattr(Plan, "run_options", watched)
+    monkeypatch.setattr(Runner, "record", watched)
     e = experiment("gd", "1M:int8", lr=None, steps=None, engine="auto", measure="distance")
     assert vr.guarantee(e, tune=True, jobs=1).tuned
     result = vr.compare("gd", problem=PROBLEM, size="1M:int8", latency="1ms", seeds=3, jobs=1)

@@ -8,15 +8,14 @@ from contextlib import suppress
 import numpy as np
 import pytest
 from click.testing import CliRunner
-from entrants import plan_of, tasks_of
+from entrants import entrant_of, method_on, tasks_of
 from shipped import WITH_FLAGS
 
 import verify_rates as vr
 from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.network import Network
 from verify_rates._job.pricing.settings import hyper_parameters
-from verify_rates._job.tuning.question.entries import read_entry
-from verify_rates._job.tuning.runs.entrant import Entrant
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates._plots.history import positions
 from verify_rates._training.coverage import EXCHANGES
 from verify_rates.cli import main
@@ -37,7 +36,7 @@ def catalogue():
             if (
                 method.program.ours
                 and name not in WITH_FLAGS
-                and read_entry(name).operations.isdisjoint({"grad_of", "prox_of"})
+                and method_on(name).operations.isdisjoint({"grad_of", "prox_of"})
             ):
                 yield pytest.param(name, marks=pytest.mark.slow if name in ALWAYS else pytest.mark.exhaustive)
 
@@ -50,29 +49,31 @@ def test_a_comparison_a_plot_and_a_time_line_agree_on_a_random_network(name, col
     compute, latency, transfer = (10 ** rng.uniform(-2, 0, 3)).tolist()
     link = {"latency": latency, "bandwidth": 32 * ENTRIES / transfer}
     model = {"compute": compute, "size": 4 * ENTRIES, "collective": collective}
-    (task,) = tasks_of(PROBLEM)
-    plan = plan_of(make_axes(*link.values(), 1 / 16), Network.read(model), {"topology": "ring"})
-    entrant = Entrant.of(read_entry(name), task, plan)
+    (task,) = tasks_of(PROBLEM, topology="ring")
+    scope = Scope(make_axes(*link.values(), 1 / 16), Network.read(model))
+    entrant = entrant_of(name, task, scope)
     try:
         choice = entrant.mildest | ({"tau": 2} if name in ("dd_ef_sgd", "co2") else {})
     except vr.Unsupported as refusal:
-        reason = "talk to one server" if "stale" in entrant.entry.operations else "its route is not known"
+        reason = "talk to one server" if "stale" in entrant.operations else "its route is not known"
         assert collective and reason in str(refusal)
         return
-    hyper, graph = hyper_parameters(entrant.complete(choice)), plan.worker_options(entrant.entry)
+    hyper, graph = hyper_parameters(entrant.complete(choice)), entrant.worker_options
     small, large = (entrant.messages and entrant.messages.at(d, choice.get("delta", 1)) for d in (16, ENTRIES))
-    timed = vr.expected_time if "chance" in entrant.entry.operations else vr.timeline
-    if entrant.entry.operations & EXCHANGES == {"gossip"}:  # a race may have rivals that use it, but a time line not
+    timed = vr.expected_time if "chance" in entrant.operations else vr.timeline
+    if entrant.operations & EXCHANGES == {"gossip"}:  # a race may have rivals that use it, but a time line not
         model = model | {"collective": None}
     line = timed(name, hyper, n=4, compressor=large, **model, **link, **graph)
 
-    assert entrant.costs.seconds_per_step(plan.links[0], choice) == pytest.approx(line.seconds_per_step)
+    assert entrant.costs.seconds_per_step(scope.links[0], choice) == pytest.approx(line.seconds_per_step)
     run = vr.simulate(name, PROBLEM, {**hyper, "gamma": 1e-3}, steps=3, compressor=small, engine="numpy", **graph)
-    if "prox" in entrant.entry.operations:
+    if "prox" in entrant.operations:
         with pytest.raises(vr.Unsupported, match="unknown number of passes"):
             positions(run, "seconds", model | link)
         return
-    assert positions(run, "seconds", model | link)[-1] == pytest.approx(entrant.costs.seconds(plan.links[0], choice, 3))
+    assert positions(run, "seconds", model | link)[-1] == pytest.approx(
+        entrant.costs.seconds(scope.links[0], choice, 3)
+    )
 
 
 @pytest.mark.slow

@@ -5,9 +5,9 @@ import pytest
 from entrants import to_tune
 
 import verify_rates as vr
+from verify_rates._job.experiment.question import Question
 from verify_rates._job.tuning.one_experiment import enter, tune_experiment
-from verify_rates._job.tuning.question.plan import Budget
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.scope import Budget
 from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates._job.tuning.runs.step_size_search import guess_start
 
@@ -24,14 +24,14 @@ def steps_run(monkeypatch):
     """Declare every run dear, and collect the steps of all its seeds.  No minimiser may be read."""
     steps, record = [], Runner.new_record
 
-    def count(runner, task, run):
-        found = record(runner, task, run)
+    def count(runner, run):
+        found = record(runner, run)
         steps.append(run.seeds * int(found.steps[-1]))
         return found
 
     monkeypatch.setattr(Runner, "seconds_of_seed", lambda *_: 10.0)
     monkeypatch.setattr(Runner, "new_record", count)
-    monkeypatch.setattr(Task, "values", property(lambda _: pytest.fail("the constants at x* were read")))
+    monkeypatch.setattr(f"{Question.__module__}.is_strongly_convex", lambda _: pytest.fail("x* was searched for"))
     return steps
 
 
@@ -71,12 +71,12 @@ def test_the_seeds_that_the_user_has_given_measure_dear_runs_too(steps_run):
 
 @pytest.mark.parametrize("sampled", [None, 2])
 def test_on_large_data_the_first_learning_rate_has_its_floor_below_the_target(sampled, monkeypatch):
-    monkeypatch.setattr(Task, "has_costly_errors", True)
+    monkeypatch.setattr(Question, "has_costly_errors", True)
     gen = np.random.default_rng(0)
     X = gen.normal(size=(800, 4))
     data = X, X[:, 0] + gen.normal(size=800) > 0
     task = vr.Experiment("sgd", "logistic(lam=0.01, batch=4)", data=data, workers=8, sampled=sampled, target=0.01)
     entrant = enter(*to_tune(task, "function_gap", 400))
-    gamma = guess_start(entrant.runner, entrant.task, entrant.complete(entrant.mildest)).gamma
+    gamma = guess_start(entrant.runner, entrant.complete(entrant.mildest)).gamma
     gaps = vr.simulate(task.replace(lr=gamma, steps=1500, engine="numpy")).values["function_gap"][0]
     assert 0.25 < gaps[len(gaps) // 2 :].mean() / (0.01 * gaps[0]) < 1

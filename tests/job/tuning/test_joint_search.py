@@ -13,7 +13,7 @@ from verify_rates._job.pricing.settings import Choice
 from verify_rates._job.pricing.values import MAX_STEPS
 from verify_rates._job.tuning import one_experiment
 from verify_rates._job.tuning.prediction import Predictor
-from verify_rates._job.tuning.question.plan import Budget
+from verify_rates._job.tuning.question.scope import Budget
 from verify_rates._job.tuning.runs import joint_search, stability_edge
 from verify_rates._job.tuning.runs.coordinates import Points
 from verify_rates._job.tuning.runs.runner import Convergence, Runner
@@ -47,9 +47,9 @@ def gossip_entrant():
 
 @pytest.mark.parametrize("share", [0.11, 0.125, 0.2, 0.9])
 def test_the_safe_share_lies_a_margin_below_the_edge_from_any_start(share, monkeypatch):
-    monkeypatch.setattr(Runner, "blows_up", lambda _, task, settings, gamma, steps: settings["eta"] > 0.115)
+    monkeypatch.setattr(Runner, "blows_up", lambda _, settings, gamma, steps: settings["eta"] > 0.115)
     entrant = gossip_entrant()
-    points = Points(entrant.mildest, entrant.entry.open_values)
+    points = Points(entrant.mildest, entrant.open_values)
     safe = stability_edge.largest_safe_shares(entrant, points, points.of(1, {"eta": share}), steps=100)
     choice, gamma = points.read(safe)
     assert gamma == 1 and 0.115 / 1.25 < choice["eta"] < 0.115 / 1.08
@@ -57,9 +57,9 @@ def test_the_safe_share_lies_a_margin_below_the_edge_from_any_start(share, monke
 
 @pytest.mark.parametrize("limit", [0.6, 2])
 def test_a_share_stays_if_it_is_safe_or_the_learning_rate_is_to_blame(limit, monkeypatch):
-    monkeypatch.setattr(Runner, "blows_up", lambda _, task, settings, gamma, steps: gamma > limit)
+    monkeypatch.setattr(Runner, "blows_up", lambda _, settings, gamma, steps: gamma > limit)
     entrant = gossip_entrant()
-    points = Points(entrant.mildest, entrant.entry.open_values)
+    points = Points(entrant.mildest, entrant.open_values)
     assert stability_edge.largest_safe_shares(entrant, points, points.of(1, {"eta": 0.5}), steps=100) is None
 
 
@@ -77,13 +77,13 @@ def test_a_time_without_a_margin_is_put_in_doubt(has_margin, monkeypatch):
 
 def test_the_test_of_stability_outlasts_slow_gossip():
     entrant = gossip_entrant()
-    assert min(entrant.runner._stability_run_lengths(entrant.task, {}, needed=2300)) >= 4 * 2300
+    assert min(entrant.runner._stability_run_lengths({}, needed=2300)) >= 4 * 2300
 
 
 @pytest.mark.parametrize("needed", [10, 2300, 30_000, 99_000])
 def test_the_test_of_stability_keeps_to_the_longest_run(needed):
     entrant = gossip_entrant()
-    assert max(entrant.runner._stability_run_lengths(entrant.task, {}, needed)) <= MAX_STEPS
+    assert max(entrant.runner._stability_run_lengths({}, needed)) <= MAX_STEPS
 
 
 @pytest.mark.exhaustive

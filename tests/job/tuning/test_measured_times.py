@@ -5,12 +5,11 @@ from typing import NamedTuple
 
 import numpy as np
 import pytest
-from entrants import to_tune
+from entrants import runner_of, sgd_on, to_tune
 
 import verify_rates as vr
 from verify_rates._job.tuning.one_experiment import tune_experiment
 from verify_rates._job.tuning.prediction import Predictor
-from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs import curves
 from verify_rates._job.tuning.runs.coordinates import Coordinate
 from verify_rates._job.tuning.runs.runner import Convergence, Record, Run, Runner
@@ -18,7 +17,6 @@ from verify_rates._job.tuning.runs.schedule_tuner import ScheduleSearch
 from verify_rates._job.tuning.runs.step_size_search import Ending, Tuned
 from verify_rates.problems import get_problem
 from verify_rates.solvers._tunable import COMMON
-from verify_rates.solvers.method import get_method
 
 
 def tune(e, max_steps=2000):
@@ -45,7 +43,7 @@ def coverage(seeds, trials):
     rng, covered = np.random.default_rng(0), 0
     for _ in range(trials):
         errors = sgd_errors(rng, seeds)[:, ::2]
-        curve = curves.Curve(np.arange(0, 91, 2), errors, errors, 1.0, 1)
+        curve = curves.Curve(np.arange(0, 91, 2), errors, 1.0, 1)
         low, high = curves.interval_of_crossing(curve.crossing(), curve.bootstrap_steps(), seeds)
         covered += low <= TRUE_CROSSING <= high
     return covered / trials
@@ -59,7 +57,7 @@ def test_an_interval_covers_the_true_crossing_with_few_seeds_or_many(seeds):
 
 def test_runs_that_start_at_their_target_take_no_steps_in_any_bootstrap_sample():
     errors = np.array([[1, 0.5, 0.4, 0.3], [1, 0.6, 0.3, 0.2]])
-    assert set(curves.Curve(np.arange(4), errors, errors, eps=2, period=1, is_noisy=True).bootstrap_steps()) == {0}
+    assert set(curves.Curve(np.arange(4), errors, eps=2, period=1, is_noisy=True).bootstrap_steps()) == {0}
 
 
 def test_the_ends_of_an_interval_are_whole_rounds():
@@ -93,7 +91,7 @@ def test_a_schedule_whose_search_was_lucky_comes_down_until_it_arrives(monkeypat
 
     monkeypatch.setattr(ScheduleSearch, "measure", measure)
     monkeypatch.setattr(ScheduleSearch, "_can_measure", lambda *_: True)
-    assert ScheduleSearch(None, None, {}, 1.0).measure_at_or_below(gamma=1.0, expected=30).gamma == 0.25
+    assert ScheduleSearch(None, {}, 1.0).measure_at_or_below(gamma=1.0, expected=30).gamma == 0.25
 
 
 # --- leaving the target ---
@@ -103,7 +101,7 @@ def diverges_later(monkeypatch, levels, needed=20):
     """The error of seed k dips to half the target, and then settles at levels[k] times the target."""
     lengths = []
 
-    def record(runner, task, run):
+    def record(runner, run):
         lengths.append(run.steps)
         steps = np.arange(0, run.steps + 1, run.every)
         values = np.where(steps < 2 * needed, 0.5, np.resize(levels, (run.seeds, 1)))
@@ -111,8 +109,8 @@ def diverges_later(monkeypatch, levels, needed=20):
         return Record(steps, values, drifts=False)
 
     monkeypatch.setattr(Runner, "record", record)
-    task = Task(get_problem("quadratic(sigma2=1)"), True, 0.02)
-    return Runner(get_method("gd"), "distance", "last").diverges_later(task, {}, 0.1, 1.0, needed), max(lengths)
+    task = sgd_on(get_problem("quadratic(sigma2=1)"), True, 0.02)
+    return runner_of("gd", task).diverges_later({}, 0.1, 1.0, needed), max(lengths)
 
 
 @pytest.mark.parametrize(
@@ -141,13 +139,13 @@ def test_the_mean_of_the_seeds_decides_whether_runs_leave_the_target(monkeypatch
     ids=["settles", "sums noise", "never settles", "hidden mode", "fading mode", "rounding"],
 )
 def test_a_rising_error_is_followed_until_it_settles(level, problem, is_unstable, monkeypatch):
-    def record(runner, task, run):
+    def record(runner, run):
         steps = np.arange(0, run.steps + 1, run.every)
         return Record(steps, np.tile(np.where(steps < 20, 50, level(steps)), (run.seeds, 1)), drifts=False)
 
     monkeypatch.setattr(Runner, "record", record)
-    runner, task = Runner(get_method("gd"), "distance", "last"), Task(get_problem(problem), True, 0.02)
-    assert runner.diverges_later(task, {}, 0.1, 1.0, needed=20) == is_unstable
+    runner = runner_of("gd", sgd_on(problem, target=0.02))
+    assert runner.diverges_later({}, 0.1, 1.0, needed=20) == is_unstable
 
 
 @pytest.mark.exhaustive(in_ci=["diloco"])
@@ -294,7 +292,7 @@ def test_a_small_gradient_above_the_first_loss_is_no_arrival():
 @pytest.mark.slow
 def test_a_floor_that_the_prediction_misses_gets_no_runs_of_the_predicted_length(monkeypatch):
     lengths, record = [], Runner.new_record
-    monkeypatch.setattr(Runner, "new_record", lambda *given: lengths.append(given[2].steps) or record(*given))
+    monkeypatch.setattr(Runner, "new_record", lambda *given: lengths.append(given[1].steps) or record(*given))
     monkeypatch.setattr(Predictor, "_solve_model", lambda *_, **__: (0.5, 1200))
     problem = "logistic(lam=0.3, samples=40, shards=label)"
     e = vr.Experiment("cgd", problem, compressor="topk:2", workers=4, target=1e-6, measure="function_gap")

@@ -46,7 +46,7 @@ def question(experiment):
 def make_race(experiment):
     entrant = enter(*question(experiment))
     search = entrant.runs_at(entrant.mildest).fit_to_cost(40)
-    return race.Race.of(search.runner, search.task, search.settings, search.eps, 40)
+    return race.Race.of(search.runner, search.settings, search.eps, 40)
 
 
 @pytest.mark.parametrize("changes", [{}, {"method": "fedavg(H=2, p=0.5, alpha=1)", "sampled": 2}])

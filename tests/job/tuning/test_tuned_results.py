@@ -4,7 +4,7 @@ import math
 
 import numpy as np
 import pytest
-from entrants import plan_of, to_tune
+from entrants import entrant_of, sgd_on, to_tune
 
 import verify_rates as vr
 from verify_rates._job.experiment.caveats import Kind, find_in_data
@@ -12,11 +12,9 @@ from verify_rates._job.pricing.axes import make_axes
 from verify_rates._job.pricing.network import Network
 from verify_rates._job.pricing.settings import Choice
 from verify_rates._job.tuning.one_experiment import tune_experiment
-from verify_rates._job.tuning.question.entries import read_entry
-from verify_rates._job.tuning.question.plan import LINEAR, Budget
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.scope import LINEAR, Budget, Scope
 from verify_rates._job.tuning.runs import budget, runner
-from verify_rates._job.tuning.runs.entrant import Entrant
+from verify_rates._job.tuning.runs.divergence import has_higher_loss
 from verify_rates._job.tuning.runs.runner import Convergence, Run
 from verify_rates._job.tuning.runs.step_size_search import Ending, Tuned
 from verify_rates._job.tuning.runs.tuner import Tuner
@@ -63,8 +61,8 @@ def expensive(monkeypatch):
 
 
 def training(method, problem, **options):
-    plan = plan_of(make_axes("1ms", "1Gbit/s", None), Network.read(NETWORK), {"engine": "numpy"}, **options)
-    return Entrant.of(read_entry(method), Task(problem, convex=False, target=0.7, error="loss"), plan)
+    scope = Scope(make_axes("1ms", "1Gbit/s", None), Network.read(NETWORK), **options)
+    return entrant_of(method, sgd_on(problem, target=0.7, measure="loss", engine="numpy"), scope)
 
 
 @pytest.mark.slow
@@ -76,7 +74,7 @@ def test_a_race_of_short_runs_does_not_drop_the_rates_that_leave_a_plateau(expen
 @pytest.mark.slow
 def test_a_search_for_a_target_loss_leaves_a_plateau(expensive):
     entrant = training("gd", plateau(), max_steps=100)
-    tuner, space = Tuner(entrant), entrant.search_space(entrant.plan.links[0])
+    tuner, space = Tuner(entrant), entrant.search_space(entrant.scope.links[0])
     tuner.tune(space)
     assert tuner.leader_on(space)[1].convergence.steps < 100
 
@@ -97,10 +95,10 @@ def test_a_last_value_that_is_no_better_than_the_start_gets_a_warning(steps, exp
 
 
 def test_a_small_gradient_does_not_count_if_many_runs_have_raised_the_loss():
-    task = Task(vr.get_problem("quadratic(d=1, n=1, mu=1)"), convex=True, target=0.1)
+    task = sgd_on(vr.get_problem("quadratic(d=1, n=1, mu=1)"), target=0.1).question
     best, far = task.problem.constants.x_star, task.start - task.problem.constants.x_star
-    assert not task.has_higher_loss([best + 0.9 * far] * 2)
-    assert task.has_higher_loss([best, best + 1.3 * far])  # their mean loss is below the first
+    assert not has_higher_loss(task, [best + 0.9 * far] * 2)
+    assert has_higher_loss(task, [best, best + 1.3 * far])  # their mean loss is below the first
 
 
 # --- measured runs ---
@@ -113,8 +111,8 @@ def reached(gamma, steps):
 
 def leaders(monkeypatch, few, many):
     """Return the reported H and steps on a fast and a slow network.  Both arguments have steps by H and step size."""
-    plan = plan_of(make_axes("1ms,1s", "1Gbit/s", None), Network.read(NETWORK))
-    entrant = Entrant.of(read_entry("local_sgd"), Task(vr.get_problem("quadratic(n=2)"), True, 0.1), plan)
+    scope = Scope(make_axes("1ms,1s", "1Gbit/s", None), Network.read(NETWORK))
+    entrant = entrant_of("local_sgd", sgd_on(vr.get_problem("quadratic(n=2)"), True, 0.1), scope)
     tuner = Tuner(entrant)
     for (H, gamma), steps in few.items():
         tuner.measured.add(entrant.mildest | {"H": H}, reached(gamma, steps))
@@ -123,7 +121,7 @@ def leaders(monkeypatch, few, many):
         return reached(confirmed.gamma, many[choice["H"], confirmed.gamma])
 
     monkeypatch.setattr(tuner, "_measure_with_more_seeds", measure)
-    values, spaces = ValueTuner(entrant, tuner), [entrant.search_space(link) for link in plan.links]
+    values, spaces = ValueTuner(entrant, tuner), [entrant.search_space(link) for link in scope.links]
     for space in spaces:
         values.measure_leaders(space)
     return [(choice["H"], tuned.convergence.steps) for choice, tuned in map(values.best_on, spaces)]

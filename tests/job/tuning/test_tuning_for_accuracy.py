@@ -8,7 +8,7 @@ from entrants import to_tune
 
 import verify_rates as vr
 from verify_rates._job.tuning.one_experiment import tune_experiment
-from verify_rates._job.tuning.question.plan import Budget
+from verify_rates._job.tuning.question.scope import Budget
 from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates._job.tuning.runs.step_size_search import survey_step_sizes
 

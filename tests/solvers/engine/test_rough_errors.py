@@ -7,7 +7,7 @@ import pytest
 from scipy import sparse
 
 import verify_rates as vr
-from verify_rates._job.guarantees.gathering import plan_tuning
+from verify_rates._job.guarantees.gathering import scope_of
 from verify_rates._job.tuning import prediction
 from verify_rates._job.tuning.one_experiment import enter
 from verify_rates._job.tuning.runs.remarks import explain_shortfall
@@ -83,7 +83,7 @@ def test_compiled_code_gives_the_same_estimates(problem):
 def test_the_error_of_runs_that_miss_their_target_is_called_an_estimate(options, measure, error):
     task = SimpleNamespace(problem=problem_of(**options), is_accuracy=False, is_training=False)
     tuned = SimpleNamespace(ending=Ending.FLOOR, convergence=SimpleNamespace(relative_error=0.25))
-    runner = SimpleNamespace(measure_name=measure, absolute_error=lambda task, share: share)
+    runner = SimpleNamespace(measure_name=measure, absolute_error=lambda share: share)
     entrant = SimpleNamespace(task=task, runner=runner, given_rate=0.1)
     reason = explain_shortfall(entrant, tuned)
     assert reason == f"at the given learning rate, the error stays at {error} of its start"
@@ -137,7 +137,7 @@ def test_the_tuners_limit_follows_the_engines_estimate():
         generator = np.random.default_rng(0)
         A = (generator.random((8000, columns)) < 0.2).astype(float)
         asked = vr.Experiment("gd", "logistic", data=(A, A[:, 0]), **options)
-        entrant = enter(asked.replace(measure="function_gap"), plan_tuning(asked))
+        entrant = enter(asked.replace(measure="function_gap"), scope_of(asked))
         return Tuner(entrant).step_limit(entrant.mildest, has_rival=True)
 
     assert limit(112) > 20_000  # its rows are stored as bits

@@ -13,8 +13,8 @@ from verify_rates._job.compare.answer.result import Study
 from verify_rates._job.compare.answer.winner import choose_winner
 from verify_rates._job.pricing.axes import Link
 from verify_rates._job.pricing.settings import BATCHES, DELTA, Choice, hyper_parameters
-from verify_rates._job.tuning.question.entries import DELAY
-from verify_rates._job.tuning.question.plan import CONSTANT
+from verify_rates._job.tuning.question.open_question import DELAY
+from verify_rates._job.tuning.question.scope import CONSTANT
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._support.lists import join_with_and
 from verify_rates._support.screen import COLUMNS, wrapped
@@ -44,24 +44,24 @@ def advise_on_comparison(result: Comparison, entrants: Sequence[Entrant]) -> lis
     if winner.record.setting.of_network:
         return [ON_ONE_NETWORK]
     entrant = entrants[[study.method for study in result.studies].index(winner.study.method)]
-    return advise(entrant, entrant.plan.links[0], winner.study, names_problem=bool(winner.record.setting.of_task))
+    return advise(entrant, entrant.scope.links[0], winner.study, names_problem=bool(winner.record.setting.of_task))
 
 
 def advise(entrant: Entrant, link: Link, study: Study, *, names_problem: bool) -> list[str]:
     """Write the lines for the settings of a study that has this one network."""
     settings, batches, gamma = tuned_values(study, study.points[0])
-    if entrant.entry.adapts:  # its settings are only means over its runs
+    if entrant.adapts:  # its settings are only means over its runs
         return wrapped(f"{study.title} has no call of vr.torch_optimizer: {CANNOT_ADAPT}.", later="  ").splitlines()
     choice = Choice({**settings, BATCHES: batches})
     has_least_ratio = _has_least_ratio(entrant, link, choice)
     sentences = []
-    if batches >= entrant.task.full_pass > 1:
+    if batches >= entrant.full_pass > 1:
         sentences.append(
             f"Here {batches} batches are all of a worker's data and have no noise, unlike in large training."
         )
-    method = entrant.entry.method
+    method = entrant.method
     hyper = method.hypers(gamma=gamma, **hyper_parameters(entrant.complete(choice)))
-    reason = ONLY_THE_LIMIT if has_least_ratio and entrant.entry.control else _why_no_optimiser(entrant, hyper)
+    reason = ONLY_THE_LIMIT if has_least_ratio and entrant.control else _why_no_optimiser(entrant, hyper)
     stable = None if reason else stable_outer_step(method, hyper)
     if stable:
         changes = join_with_and([f"{name} = {value:g}" for name, value in stable.items()])
@@ -73,7 +73,7 @@ def advise(entrant: Entrant, link: Link, study: Study, *, names_problem: bool) -
         call = []
     else:
         arguments = list(_list_arguments(entrant, choice, gamma, stable or {}))
-        network, costs = entrant.plan.network, entrant.costs
+        network, costs = entrant.scope.network, entrant.costs
         bits = wire_bits(8 * units.number_bytes(network.size), str(network.collective))
         if bits in WIRE_DTYPES and not Formats(method, hyper, bits).obstacle:
             arguments.append(f"wire_dtype=torch.{WIRE_DTYPES[bits]}")
@@ -98,26 +98,26 @@ def advise(entrant: Entrant, link: Link, study: Study, *, names_problem: bool) -
 def _has_least_ratio(entrant: Entrant, link: Link, choice: Choice) -> bool:
     """Return whether a message keeps a single entry, without the user having asked for it.  A model may want less."""
     messages = entrant.messages
-    is_given = entrant.entry.delta or entrant.entry.deltas or link.delta is not None
+    is_given = "delta" in entrant.options or link.delta is not None
     if is_given or not (messages and messages.is_sparse and messages.is_tuned and DELTA in choice):
         return False
-    (least,) = messages.nearest_deltas(entrant.task.problem.d, wanted=[0])
+    (least,) = messages.nearest_deltas(entrant.problem.d, wanted=[0])
     return choice[DELTA] <= least < 1
 
 
 def _why_no_optimiser(entrant: Entrant, hyper: Hyper) -> str:
     """Say why the optimiser could not repeat these runs; empty if it can."""
-    if entrant.plan.sampled or entrant.rule or has_weights(entrant.task.problem):
+    if entrant.question.sampled or entrant.rule or has_weights(entrant.problem):
         return "the optimiser averages over all workers, with equal weights"
-    topology = entrant.plan.run_options(entrant.entry).get("topology")
-    if topology is not None and len(get_topology(topology, entrant.task.problem.n).members) > 1:
+    topology = entrant.run_options.get("topology")
+    if topology is not None and len(get_topology(topology, entrant.problem.n).members) > 1:
         return "the optimiser needs a topology that does not change over time"
-    return obstacle_to_training(entrant.entry.method, hyper)
+    return obstacle_to_training(entrant.method, hyper)
 
 
 def _warn_of_call(entrant: Entrant) -> Iterator[str]:
     """Say where the call may not be what the user takes it for."""
-    method = without_client(entrant.entry.method)
+    method = without_client(entrant.method)
     if not _is_built_in(method):
         yield f"Your training script must import or define your {method.name}."
     elif method.name in _taken_names():
@@ -129,10 +129,10 @@ def _introduce_call(entrant: Entrant, choice: Choice, problem: str, *, is_slower
     sentence = f"Next, train as tuned for {problem}" if problem else "Next, train with the call below"
     if choice[BATCHES] > 1:
         sentence += f", averaging {choice[BATCHES]} batches a step"
-    if entrant.plan.schedule != CONSTANT:
+    if entrant.scope.schedule != CONSTANT:
         sentence += ", with a warm-up and a linear decay"
     # These settings set the time of a step, which depends on the model only by its size and its compute time.
-    names = [name for name in (entrant.entry.round_length, DELAY, DELTA) if name and name in choice]
+    names = [name for name in (entrant.round_length, DELAY, DELTA) if name and name in choice]
     names = [name for name in names if name != DELTA or not has_least_ratio]
     if not names:
         return f"{sentence}. The learning rate gamma does not carry over to another model, so tune it again."
@@ -148,16 +148,16 @@ def _introduce_call(entrant: Entrant, choice: Choice, problem: str, *, is_slower
 
 def _list_arguments(entrant: Entrant, choice: Choice, gamma: float, outer: dict[str, float]) -> Iterator[str]:
     """Yield the text of the call's arguments, in the pieces between which a line may end."""
-    method, plan = entrant.entry.method, entrant.plan
+    method, scope = entrant.method, entrant.scope
     yield json.dumps(method.name)
     yield "model.parameters()"
     hyper = {"gamma": float(f"{gamma:.3g}"), **hyper_parameters(entrant.complete(choice)), **outer}
     yield from json.dumps(hyper).split(", ")
     if entrant.messages:
         yield f"compressor={_write_compressor(entrant, choice)}"
-    if (topology := plan.run_options(entrant.entry).get("topology")) is not None:
+    if (topology := entrant.run_options.get("topology")) is not None:
         yield f"topology={json.dumps(topology) if isinstance(topology, str) else 'topology'}"
-    if plan.network.collective == "gloo":
+    if scope.network.collective == "gloo":
         yield 'collective="gloo"'
 
 
@@ -166,7 +166,7 @@ def _write_compressor(entrant: Entrant, choice: Choice) -> str:
     messages = entrant.messages
     assert messages is not None
     if not messages.is_sparse:
-        given = entrant.entry.compressor or entrant.entry.method.compressor
+        given = entrant.asked.compressor or entrant.method.compressor
         return json.dumps(given) if isinstance(given, str) else "compressor"
     if choice[DELTA] == 1 and not messages.is_mask:
         return '"identity"'

@@ -1,7 +1,7 @@
 """``vr.compare``: from the user's arguments to the finished comparison.
 
-- ``reading`` turns them into one question on each problem.  The methods become ``Entry`` objects, the problems ``Task``
-  objects, and the search over what is open one ``Plan`` (``tuning/question/``).
+- ``reading`` turns them into one experiment on each problem, and ``tuning/question/`` puts each method into it.  What
+  the tuner may choose is its ``Scope``.
 - Each method on each problem is an ``Entrant``.  ``compute_studies`` predicts and tunes the runs (``tuning/``), and
   asks ``guarantee`` for the proofs (``proofs/``).  That gives one ``Study`` of seconds for each range of
   networks.
@@ -27,9 +27,10 @@ from verify_rates._job.compare.reading import read_call
 from verify_rates._job.compare.repetition import explain_bounds, with_experiments
 from verify_rates._job.compare.trace_comparison import check_trace_options, compute_studies_on_trace
 from verify_rates._job.compare.work import compute_studies, warn_of_long_training
+from verify_rates._job.experiment.question import is_strongly_convex
 from verify_rates._job.experiment.record import USUAL_TARGET, Experiment, choose
 from verify_rates._job.pricing.axes import Axis, Range, make_axes, warn_of_unpaired_lists
-from verify_rates._job.pricing.network import Network
+from verify_rates._job.pricing.network import Network, rule_of
 from verify_rates._job.pricing.number_formats import format_settings
 from verify_rates._job.pricing.sample_time import Samples
 from verify_rates._job.pricing.settings import BATCHES
@@ -37,25 +38,22 @@ from verify_rates._job.pricing.values import as_list, as_number
 from verify_rates._job.pricing.wire import require_rounded
 from verify_rates._job.pricing.workload import default_size, require_counted_work
 from verify_rates._job.tuning.caches import make_entrant
-from verify_rates._job.tuning.question.entries import (
-    Entry,
+from verify_rates._job.tuning.question.grid import Grid, as_axes, read_grid
+from verify_rates._job.tuning.question.listed_methods import (
     MethodSpec,
     choose_compressor,
     for_its_rule,
-    is_convex,
     read_claims,
-    read_entries,
-    read_entry,
+    read_methods,
     with_each_compressor,
     with_each_rule,
 )
-from verify_rates._job.tuning.question.grid import Grid, as_axes, read_grid
-from verify_rates._job.tuning.question.plan import CONSTANT, LINEAR, SCHEDULES, Plan, read_batch_counts
-from verify_rates._job.tuning.question.problems import read_tasks
+from verify_rates._job.tuning.question.open_question import OpenQuestion, TargetLoss, is_about_convex
 from verify_rates._job.tuning.question.rivals import list_rivals
-from verify_rates._job.tuning.question.task import Task, is_strongly_convex
+from verify_rates._job.tuning.question.scope import CONSTANT, LINEAR, SCHEDULES, Scope, read_batch_counts
+from verify_rates._job.tuning.question.timed_errors import read_tasks
 from verify_rates._job.tuning.runs.budget import loss_within_budget
-from verify_rates._job.tuning.runs.entrant import SGD, Entrant
+from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.runner import MAX_STEPS
 from verify_rates._job.tuning.runs.task_adaptation import adapt_task
 from verify_rates._support.ignored_warning import warn_of_ignored
@@ -196,17 +194,20 @@ def compare(
     claimed, address = read_claims(claim), address_of(scheduler)
     asked = read_call(methods, over, options)
     varied = asked.over
-    entries = read_entries(asked.methods, claimed, cast("str | None", asked.compressor), asked.values, varied)
+    entries = read_methods(
+        asked.shared[0], asked.methods, claimed, cast("str | None", asked.compressor), asked.values, varied
+    )
     if "compressor" in varied:  # compressors have no order, so each gives an entrant
         entries = with_each_compressor(entries, varied.pop("compressor"))
-    question, delta = _with_graph(asked.shared[0], entries).question, cast("Range | None", asked.delta)
+    question, delta = asked.shared[0].question, cast("Range | None", asked.delta)
+    topology = _choose_graph(asked.shared[0], entries)
     sampled = question.run_options["sampled"]
     links, latency, bandwidth = Network.read(question.network or {}, is_sampled=sampled is not None).with_tables()
     for name in sorted(PARTICIPATION & varied.keys()):
         if name in links.rule:
             raise UsageError(f"{name} is both fixed and varied; give it once.")
         entries = with_each_rule(entries, name, varied.pop(name))
-    has_rule = bool(links.rule) or any(entry.rule for entry in entries)
+    has_rule = bool(links.rule) or any(rule_of(entry.options) for entry in entries)
     if has_rule and (links.recording or claimed or rates or predict_only):
         raise UsageError("with a quorum, a deadline or absent workers, compare has only runs, and takes no trace.")
     if not (links.recording or varied) and bandwidth is not None and any(entry.control for entry in entries):
@@ -232,17 +233,17 @@ def compare(
     if wants_loss:  # it replaces the goal of an experiment
         shared = [one.replace(target=USUAL_TARGET, measure=options.get("measure")) for one in shared]
     if asked.has_default_tasks and claimed:
-        fits = [is_strongly_convex(one.problem) in map(is_convex, claimed) for one in shared]
+        fits = [is_strongly_convex(one.problem) in map(is_about_convex, claimed) for one in shared]
         shared, timed = list(itertools.compress(shared, fits)), list(itertools.compress(timed, fits))
-    tasks = read_tasks([one.question for one in shared], claimed, wants_loss=wants_loss)
+    tasks = read_tasks(shared, claimed, wants_loss=wants_loss)
     tasks = [replace(task, timed=samples) for task, samples in zip(tasks, timed, strict=True)]
     for task, entry in itertools.product(tasks, entries):
         require_counted_work(task.problem, entry.method, entry.variants[0])
     has_target = shared[0].question.goal.is_given
-    has_loss = any(task.is_training for task in tasks)
-    if has_loss and not all(task.is_training for task in tasks):
+    has_loss = any(task.question.goal.is_loss for task in tasks)
+    if has_loss and not all(task.question.goal.is_loss for task in tasks):
         raise UsageError("only some of the problems are measured by their loss; give a budget or a measure for all.")
-    if not has_target and tasks[0].is_accuracy:
+    if not has_target and tasks[0].question.goal.is_accuracy:
         raise UsageError("to compare accuracies, give a target such as 90%.")
     trains = has_loss and not has_target  # the target is then a value of the loss
     if trains and not wants_loss:
@@ -255,7 +256,8 @@ def compare(
     collective = links.collective or (RING if ring_ranks(*as_list(latency), *as_list(bandwidth)) else None)
     size = links.size if "size" in links.exchange else _default_size(tasks)
     links = links.with_exchange(size=size, collective=collective)
-    question = replace(question, network={**links.typed, "size": size})
+    network = {**links.typed, "size": size}
+    tasks = [replace(task, asked=choose(task.asked, network=network, topology=topology)) for task in tasks]
     if links.wire_dtype:
         if claimed or rates:
             raise UsageError("no bound allows for rounding to 8 bits; give a size with a wider format.")
@@ -269,7 +271,7 @@ def compare(
             worst_case = False
     speeds = links.speeds
     speeds.require_workers([task.problem.n for task in tasks])
-    entries = [for_its_rule(entry, links.rule, sampled, tasks[0].problem.n) for entry in entries]
+    entries = [for_its_rule(entry.on(tasks[0]), links.rule) for entry in entries]
     worst_case = worst_case and not (has_rule and speeds.random)
     if speeds.random and worst_case and not (has_loss or recording):
         raise UsageError(
@@ -279,8 +281,7 @@ def compare(
 
     if grid:
         grid = _round_deltas_of_grid(grid, entries, tasks)
-    plan = Plan(
-        question,
+    scope = Scope(
         axes=as_axes(grid.links) if grid else tuple(_round_deltas(axis, entries, tasks) for axis in axes),
         network=links,
         predict_only=bool(predict_only),
@@ -292,26 +293,26 @@ def compare(
         budget=int(budget or BUDGET) if trains else None,
         is_map=bool(grid),
     )
-    check_trace_options(entries, tasks, plan)
-    if min(plan.batches) > 1 and not any(is_noisy(task.problem) for task in tasks):
+    check_trace_options(entries, scope)
+    if min(scope.batches) > 1 and not any(is_noisy(task.problem) for task in tasks):
         raise UsageError("accumulate needs noisy gradients; give the problem a batch, or leave accumulate out.")
-    if (trains or plan.schedule != CONSTANT) and ("lr" in varied or any(entry.gamma for entry in entries)):
+    if (trains or scope.schedule != CONSTANT) and ("lr" in varied or any(entry.gamma for entry in entries)):
         raise UsageError("a race to a loss or with a schedule tunes the learning rate; leave it out, or use guarantee.")
-    if predict_only and (has_loss or plan.schedule != CONSTANT):
+    if predict_only and (has_loss or scope.schedule != CONSTANT):
         raise UsageError("training to a loss and a learning rate with a schedule have no prediction; they need runs.")
 
-    tasks = [adapt_task(task.with_full_pass(plan.batches), entries, plan) for task in tasks]
+    tasks = [adapt_task(task, entries, scope) for task in tasks]
     if trains:
         tuned = [*entries, *list_rivals(tasks[0], entries)] if grid and rivals else entries
-        warn_of_long_training([Entrant.of(entry, task, plan) for task in tasks for entry in tuned], jobs)
-        tasks = [_set_target_loss(task, loss, entries[0], replace(plan, cores=jobs)) for task in tasks]
-    in_words = _describe_network(plan, entries, tasks)
+        warn_of_long_training([Entrant.of(entry.on(task), scope) for task in tasks for entry in tuned], jobs)
+        tasks = [_set_target_loss(task, loss, entries[0], replace(scope, cores=jobs)) for task in tasks]
+    in_words = _describe_network(scope, entries, tasks)
     if grid:  # the answer is a map over the quantities in `over`
-        return MapMaker(grid, entries, tasks, plan, in_words, jobs, address, has_rivals=bool(rivals)).make()
+        return MapMaker(grid, entries, tasks, scope, in_words, jobs, address, has_rivals=bool(rivals)).make()
 
-    entrants = [make_entrant(entry, task, plan) for task, entry in itertools.product(tasks, entries)]
+    entrants = [make_entrant(entry.on(task), scope) for task, entry in itertools.product(tasks, entries)]
     for entrant in entrants:
-        if entrant.entry.claim_on(entrant.task):  # one that cannot be drawn is refused before the runs
+        if entrant.claim:  # one that cannot be drawn is refused before the runs
             find_stated_bound(entrant, [entrant.mildest])
     if recording:
         results = compute_studies_on_trace(entrants, jobs, address)
@@ -319,17 +320,17 @@ def compare(
         results = compute_studies(entrants, jobs, address)
     if latency is not None and bandwidth is not None:  # all get it, or it would seem to be about one problem
         results = [[with_notes(one, warnings=warn_of_unpaired_lists(axes)) for one in own] for own in results]
-    comparison = _assemble(entrants, results, plan, in_words)
+    comparison = _assemble(entrants, results, scope, in_words)
     return replace(comparison, advice=advise_on_comparison(comparison, entrants))
 
 
-def _with_graph(experiment: Experiment, entries: Sequence[Entry]) -> Experiment:
+def _choose_graph(experiment: Experiment, entries: Sequence[OpenQuestion]) -> object:
     """Methods that gossip get a ring by default.  A path becomes a text, so that its content counts for cached runs."""
     given = experiment.topology
     if given is not None and all(unused_options(["topology"], entry.method) for entry in entries):
         raise UsageError("none of the methods gossips; leave topology out, or add one that does, such as gossip_sgd.")
     given = os.fspath(given) if isinstance(given, os.PathLike) else given
-    return choose(experiment, topology="ring" if given is None else given)
+    return "ring" if given is None else given
 
 
 def _require_bounds(*, predict_only: bool, worst_case: bool) -> None:
@@ -340,10 +341,10 @@ def _require_bounds(*, predict_only: bool, worst_case: bool) -> None:
         raise UsageError("claims and rates are part of the worst case; ask for it, or leave them out.")
 
 
-def _assemble(entrants: Sequence[Entrant], results: Sequence[list[Study]], plan: Plan, network: str) -> Comparison:
+def _assemble(entrants: Sequence[Entrant], results: Sequence[list[Study]], scope: Scope, network: str) -> Comparison:
     """Join the studies of all entrants into the comparison over the first axis, which holds that over the second."""
     comparison = None
-    for index, axis in reversed(list(enumerate(plan.axes))):
+    for index, axis in reversed(list(enumerate(scope.axes))):
         own = [with_experiments(studies[index], one, axis) for one, studies in zip(entrants, results, strict=True)]
         comparison = Comparison(axis.name, axis.values, network, own, comparison, dict(axis.fixed))
     assert comparison is not None
@@ -351,34 +352,34 @@ def _assemble(entrants: Sequence[Entrant], results: Sequence[list[Study]], plan:
     return replace(comparison, _explain=Pending(explain, None))
 
 
-def _default_size(tasks: list[Task]) -> str:
+def _default_size(tasks: list[OpenQuestion]) -> str:
     sizes = {default_size(task.problem) for task in tasks}
     if len(sizes) > 1:
         raise UsageError("the models differ in size; compare on one at a time, or give a size for all.")
     return sizes.pop()
 
 
-def _set_target_loss(task: Task, loss: float | None, first: Entry, plan: Plan) -> Task:
+def _set_target_loss(task: OpenQuestion, loss: float | None, first: OpenQuestion, scope: Scope) -> OpenQuestion:
     """Give the task its target: the user's loss, or else the one that the first method reaches within the budget."""
     # For DeCo-SGD and its rivals, the budget is spent without a delay and without compression.
     if first.control or first.is_in_hindsight:
-        first = read_entry(SGD)
-    entrant = make_entrant(first, task, plan)
+        first = task
+    entrant = make_entrant(first.on(task), scope)
     if loss is None:
-        doing(f"the loss of {first.label} after {plan.budget} steps")
-        ((_, (reached, run)),) = shared_out(loss_within_budget, [entrant], jobs=1)
-        set_by = f"{first.title} reaches in {plan.budget} steps at the given batch"
+        doing(f"the loss of {first.label} after {scope.budget} steps")
+        ((_, reached),) = shared_out(loss_within_budget, [entrant], jobs=1)
+        set_by = f"{first.title} reaches in {scope.budget} steps at the given batch"
         named = {BATCHES, *first.hyper}
         if unnamed := {name: value for name, value in entrant.mildest.items() if name not in named}:
             set_by += f", with {format_settings(unnamed)}"
-        return replace(task, loss=reached, set_by=set_by, target_run=run)
-    start = entrant.runner.first_error(task)
+        return replace(task, loss=reached._replace(set_by=set_by))
+    start = entrant.runner.first_error()
     if not -math.inf < as_number(loss, "loss") < start:
         raise UsageError(f"the loss must lie below that at the start, {start:.4g}, and {loss} does not.")
-    return replace(task, loss=as_number(loss, "loss"))
+    return replace(task, loss=TargetLoss(as_number(loss, "loss")))
 
 
-def _round_deltas_of_grid(grid: Grid, entries: list[Entry], tasks: list[Task]) -> Grid:
+def _round_deltas_of_grid(grid: Grid, entries: list[OpenQuestion], tasks: list[OpenQuestion]) -> Grid:
     """Return the grid with the deltas that are really sent."""
 
     def round_all(deltas: list[float]) -> list[float]:
@@ -391,12 +392,12 @@ def _round_deltas_of_grid(grid: Grid, entries: list[Entry], tasks: list[Task]) -
     return grid
 
 
-def _round_deltas(axis: Axis, entries: list[Entry], tasks: list[Task]) -> Axis:
+def _round_deltas(axis: Axis, entries: list[OpenQuestion], tasks: list[OpenQuestion]) -> Axis:
     """Check the deltas of an axis, and round a range of them to whole numbers of entries of the smallest problem."""
     deltas = axis.values if axis.name == "delta" else [axis.fixed.get("delta")]
     if deltas[0] is None:
         return axis
-    messages = [compressor for entry in entries if (compressor := choose_compressor(entry, tasks[0].problem))]
+    messages = [compressor for entry in entries if (compressor := choose_compressor(entry))]
     if not messages:
         raise UsageError("delta has no effect, since none of the methods compresses; add one, such as ef_sgd.")
     if not any(compressor.is_tuned and not compressor.listed for compressor in messages):
@@ -411,7 +412,7 @@ def _round_deltas(axis: Axis, entries: list[Entry], tasks: list[Task]) -> Axis:
     return replace(axis, values=sorted({round(delta * smallest.d) / smallest.d for delta in axis.values}))
 
 
-def _describe_work(tasks: list[Task]) -> str:
+def _describe_work(tasks: list[OpenQuestion]) -> str:
     """Say what takes the compute time.  If the problems' gradients differ from the user's, name its samples."""
     timed = {task.timed for task in tasks}
     if len(timed) == 1 and (samples := timed.pop()) and any(Samples.of(task.problem) != samples for task in tasks):
@@ -421,23 +422,23 @@ def _describe_work(tasks: list[Task]) -> str:
     return "batch" if any(task.problem.stochastic for task in tasks) else "gradient"
 
 
-def _describe_network(plan: Plan, entries: list[Entry], tasks: list[Task]) -> str:
+def _describe_network(scope: Scope, entries: list[OpenQuestion], tasks: list[OpenQuestion]) -> str:
     """Say what the seconds assume, beside the latency and the bandwidth."""
-    topology = plan.question.run_options["topology"]
+    topology, sampled = tasks[0].asked.topology, tasks[0].question.sampled
     parts = [" or ".join(counted(n, "worker") for n in sorted({task.problem.n for task in tasks}))]
     if any("gossip" in entry.operations for entry in entries):
         parts.append(f"gossip on the graph {topology}" if isinstance(topology, str) else "gossip on the given graph")
-    if plan.sampled:
-        parts.append(f"{plan.sampled} of them sampled")
+    if sampled:
+        parts.append(f"{sampled} of them sampled")
     only_gossip = all(entry.operations & EXCHANGES == {"gossip"} for entry in entries)
-    parts += plan.network.list_assumptions(
+    parts += scope.network.list_assumptions(
         work=_describe_work(tasks),
         compresses=any(entry.compresses for entry in entries),
-        gossip="" if only_gossip and not plan.is_map else None,  # a map has SGD
+        gossip="" if only_gossip and not scope.is_map else None,  # a map has SGD
     )
-    if plan.network.tables:
+    if scope.network.tables:
         parts.insert(0, "the worst values in a table that gives each pair of workers its own link")
-    link = plan.axes[0].links[0]
+    link = scope.axes[0].links[0]
     # It is not empty if the user has given the link as a table of measured transfers.
     if at_own_size(link.latency, link.bandwidth, transfer_bytes=lambda: 1.0):
         parts.append("transfers timed by the measured rows")

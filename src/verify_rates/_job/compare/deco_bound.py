@@ -15,10 +15,11 @@ from typing import NamedTuple
 from verify_rates._job.compare.answer.doubts import warn_of_mean_time, with_notes
 from verify_rates._job.compare.answer.result import Study
 from verify_rates._job.compare.proofs.band import Band
+from verify_rates._job.experiment.record import with_method
 from verify_rates._job.pricing.axes import Axis
 from verify_rates._job.pricing.number_formats import format_number
 from verify_rates._job.pricing.settings import BATCHES, DELTA, Choice
-from verify_rates._job.tuning.question.entries import DELAY
+from verify_rates._job.tuning.question.open_question import DELAY
 from verify_rates._job.tuning.runs.deco_controller import AdaptiveDeco, StaticDeco
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.theory._planning.closed_loop import Setting
@@ -84,17 +85,17 @@ def _extremes_within(entrant: StaticDeco, batches: int, steps: float) -> Extreme
 
 
 def _axis_at(entrant: StaticDeco, extremes: Extremes) -> Axis:
-    (axis,) = entrant.plan.axes
+    (axis,) = entrant.scope.axes
     return replace(axis, fixed={**axis.fixed, DELTA: extremes.delta})
 
 
 def _band_at(entrant: StaticDeco, batches: int, extremes: Extremes) -> Band:
     """Prove the bound of the same step with these fixed settings."""
-    plain, plan, axis = entrant.without_rule, entrant.plan, _axis_at(entrant, extremes)
+    plain, scope, axis = entrant.without_rule, entrant.scope, _axis_at(entrant, extremes)
     fixed = replace(
         plain,
-        entry=replace(plain.entry, hyper={DELAY: extremes.tau}),
-        plan=replace(plan, axes=(axis,), batches=(batches,), any_delays=extremes.delay_varies),
+        asked=with_method(plain.asked, plain.method, {DELAY: extremes.tau}, plain.asked.compressor),
+        scope=replace(scope, axes=(axis,), batches=(batches,), any_delays=extremes.delay_varies),
         cache=Kept() if extremes.delay_varies else plain.cache,  # its keys do not tell the two theorems apart
     )
-    return Band(fixed, {axis.links[0]: fixed.mildest}, title=entrant.entry.title, any_delta=True)
+    return Band(fixed, {axis.links[0]: fixed.mildest}, title=entrant.title, any_delta=True)

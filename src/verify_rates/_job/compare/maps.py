@@ -25,24 +25,22 @@ from verify_rates._job.compare.work import cached_studies, compute_studies
 from verify_rates._job.pricing.axes import Link
 from verify_rates._job.pricing.settings import BATCHES, Choice, Settings
 from verify_rates._job.tuning.caches import make_entrant
-from verify_rates._job.tuning.question.entries import Entry, read_entry
 from verify_rates._job.tuning.question.grid import Grid, as_axes, fix_at_cell, list_cells
-from verify_rates._job.tuning.question.plan import Plan
+from verify_rates._job.tuning.question.open_question import OpenQuestion
 from verify_rates._job.tuning.question.rivals import list_rivals
-from verify_rates._job.tuning.question.task import Task
-from verify_rates._job.tuning.runs.entrant import SGD, Entrant
+from verify_rates._job.tuning.question.scope import Scope
+from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._support.progress import is_wanted, meanwhile, shown
 from verify_rates._support.threads import one_thread
 from verify_rates.errors import Unsupported
 
-_Key = tuple[int, str]  # of an entrant: its task's id, and its method's label
+_Key = tuple[str, str]  # of an entrant: the names of its problem and of its method
 
 
 class _Layer(NamedTuple):
     """One method on one task.  A rival keeps its own hyper-parameters in every cell, and gets no bound."""
 
-    task: Task
-    entry: Entry
+    entry: OpenQuestion
     is_rival: bool = False
     is_sgd: bool = False  # the baseline, which stays without a client's optimiser
 
@@ -57,12 +55,12 @@ class _TunedCell(NamedTuple):
 
 @dataclass(frozen=True)
 class MapMaker:
-    """Makes the map for these methods and tasks.  ``network`` is the rest of the network in words."""
+    """Makes the map.  The ``tasks`` are asked of SGD, and ``network`` is the rest of the network in words."""
 
     grid: Grid
-    entries: Sequence[Entry]
-    tasks: Sequence[Task]
-    plan: Plan
+    entries: Sequence[OpenQuestion]
+    tasks: Sequence[OpenQuestion]
+    scope: Scope
     network: str
     jobs: int
     scheduler: str | None
@@ -71,10 +69,10 @@ class MapMaker:
     def make(self) -> Comparison:
         """Tune every cell."""
         if self._waits_for_proofs():
-            (runs,) = self._tune([self.grid], replace(self.plan, worst_case=False))
+            (runs,) = self._tune([self.grid], replace(self.scope, worst_case=False))
             table = self._as_comparison(self._join(runs), self.grid)._race.write_tables()
             meanwhile(f"the runs are finished.\n\n{table}\n\nThe proofs begin now")
-        (layers,) = self._tune([self.grid], self.plan)
+        (layers,) = self._tune([self.grid], self.scope)
         studies = self._join(layers)
         result = self._as_comparison(studies, self.grid)
         result = replace(result, advice=_advise_on_winner(result, studies, layers), by_rule=list(self._tune_by_rule()))
@@ -88,30 +86,34 @@ class MapMaker:
     def _tune_by_rule(self) -> Iterator[Study]:
         """Tune the cell of DeCo's rule like any other, but at the user's batch, for which the rule has chosen it."""
         entry, *others = self.entries
-        for task in () if others or self.plan.predict_only else self.tasks:
-            if choices := choose_by_rule(self.grid, entry, task, self.plan):
+        for task in () if others or self.scope.predict_only else self.tasks:
+            if choices := choose_by_rule(self.grid, entry.on(task), self.scope):
                 cell, for_model = choices
-                plan = replace(self.plan, axes=as_axes([self.grid.link_at(cell)]), batches=self.plan.batches[:1])
-                entrant = make_entrant(fix_at_cell(entry, cell), task, plan)
+                scope = replace(self.scope, axes=as_axes([self.grid.link_at(cell)]), batches=self.scope.batches[:1])
+                entrant = make_entrant(fix_at_cell(entry.on(task), cell), scope)
                 ((study,),) = compute_studies([entrant], self.jobs, self.scheduler)
-                (point,) = with_experiments(study, entrant, plan.axes[0]).points
+                (point,) = with_experiments(study, entrant, scope.axes[0]).points
                 point = replace(point, tuned_settings={**point.tuned_settings, **cell}, rule_settings=dict(for_model))
                 yield replace(study, points=[point])
 
     def _waits_for_proofs(self) -> bool:
         """Return whether proofs are still to come, and the runs can be shown before them without being made twice."""
-        if not (is_wanted() and self.plan.worst_case) or self.plan.predict_only or self.tasks[0].is_training:
+        if (
+            not (is_wanted() and self.scope.worst_case)
+            or self.scope.predict_only
+            or self.tasks[0].question.goal.is_loss
+        ):
             return False
-        entrants = self._make_entrants(self.grid.links, self.plan)[0].values()
+        entrants = self._make_entrants(self.grid.links, self.scope)[0].values()
         return all(entrant.cache.stamp for entrant in entrants) and not all(map(cached_studies, entrants))
 
     @cached_property
     def _layers(self) -> list[_Layer]:
         """The mapped methods, then SGD, and last the rivals."""
-        layers = [_Layer(task, entry) for task in self.tasks for entry in self.entries]
-        layers += [_Layer(task, read_entry(SGD), is_sgd=True) for task in self.tasks]
+        layers = [_Layer(entry.on(task)) for task in self.tasks for entry in self.entries]
+        layers += [_Layer(task, is_sgd=True) for task in self.tasks]
         for task in self.tasks if self.has_rivals else ():
-            layers += [_Layer(task, rival, is_rival=True) for rival in list_rivals(task, self.entries)]
+            layers += [_Layer(rival.on(task), is_rival=True) for rival in list_rivals(task, self.entries)]
         return layers
 
     def _join(self, layers: Sequence[Sequence[_TunedCell]]) -> list[Study]:
@@ -124,35 +126,35 @@ class MapMaker:
         result = Comparison("cell", numbers, self.network, studies[:first_sgd], fixed=grid.fixed, over=grid.over)
         return replace(result, baselines=studies[first_sgd:first_rival], rivals=studies[first_rival:])
 
-    def _make_entrants(self, links: Sequence[Link], plan: Plan) -> tuple[dict[_Key, Entrant], list[list[_Key]]]:
+    def _make_entrants(self, links: Sequence[Link], scope: Scope) -> tuple[dict[_Key, Entrant], list[list[_Key]]]:
         """Return the distinct entrants, and for each layer the keys of its cells.
 
         Cells that differ only in their network, or in a quantity that the method lacks, share one entrant.
         """
         entrants: dict[_Key, Entrant] = {}
         keys_by_layer = []
-        for task, entry, is_rival, is_sgd in self._layers:
+        for entry, is_rival, is_sgd in self._layers:
             axes = as_axes([_link_of(entry, link) for link in links])
-            own_plan = replace(plan, axes=axes, worst_case=plan.worst_case and not is_rival)
+            own_scope = replace(scope, axes=axes, worst_case=scope.worst_case and not is_rival)
             cells = list_cells(self.grid.over)
             variants = [entry if is_rival else fix_at_cell(entry, cell, of_client=not is_sgd) for cell in cells]
-            keys = [(id(task), variant.label) for variant in variants]
+            keys = [(entry.problem_name, variant.label) for variant in variants]
             for key, variant in zip(keys, variants, strict=True):
                 if key not in entrants:
-                    entrants[key] = make_entrant(variant, task, own_plan)
+                    entrants[key] = make_entrant(variant, own_scope)
             keys_by_layer.append(keys)
         return entrants, keys_by_layer
 
-    def _tune(self, grids: Sequence[Grid], plan: Plan) -> list[list[list[_TunedCell]]]:
+    def _tune(self, grids: Sequence[Grid], scope: Scope) -> list[list[list[_TunedCell]]]:
         """Return the tuned cells, indexed by grid, layer and cell.  The grids differ in their fixed network alone."""
-        entrants, keys_by_layer = self._make_entrants([link for grid in grids for link in grid.links], plan)
+        entrants, keys_by_layer = self._make_entrants([link for grid in grids for link in grid.links], scope)
         studies = dict(zip(entrants, compute_studies(list(entrants.values()), self.jobs, self.scheduler), strict=True))
 
         def look_up(key: _Key, link: Link) -> _TunedCell:
             entrant = entrants[key]
-            link = _link_of(entrant.entry, link)
-            index = entrant.plan.links.index(link)
-            return _TunedCell(entrant, link, with_experiments(studies[key][index], entrant, entrant.plan.axes[index]))
+            link = _link_of(entrant, link)
+            index = entrant.scope.links.index(link)
+            return _TunedCell(entrant, link, with_experiments(studies[key][index], entrant, entrant.scope.axes[index]))
 
         return [[list(map(look_up, keys, grid.links)) for keys in keys_by_layer] for grid in grids]
 
@@ -169,7 +171,7 @@ class MapMaker:
         for layer in layers:
             for cell in layer:
                 _require_equal_steps(cell.entrant)
-        others = self._tune([self._grid_on(network) for network in networks], replace(self.plan, worst_case=False))
+        others = self._tune([self._grid_on(network) for network in networks], replace(self.scope, worst_case=False))
 
         def move(network: Settings) -> Comparison:
             grid = self._grid_on(network)
@@ -196,7 +198,7 @@ def _advise_on_winner(
     return advise(cell.entrant, cell.link, cell.study, names_problem=bool(winner.record.setting.of_task))
 
 
-def _link_of(entry: Entry, link: Link) -> Link:
+def _link_of(entry: OpenQuestion, link: Link) -> Link:
     """Return the link without its delta if the method does not compress, so that it is tuned once for all deltas."""
     return link if entry.compresses else link._replace(delta=None)
 
@@ -241,11 +243,11 @@ def _require_equal_steps(entrant: Entrant) -> None:
         reason = "its rounds take different numbers of gradients"
     else:
         return
-    raise Unsupported(f"sliders for {entrant.entry.label}: {reason}; make the latency a quantity of the map instead")
+    raise Unsupported(f"sliders for {entrant.label}: {reason}; make the latency a quantity of the map instead")
 
 
 def _has_equal_rounds(entrant: Entrant) -> bool:
-    costs, link, choice = entrant.costs, entrant.plan.links[0], entrant.mildest
+    costs, link, choice = entrant.costs, entrant.scope.links[0], entrant.mildest
     steps = entrant.runner.steps_per_round(entrant.complete(choice))
     return math.isclose(costs.seconds(link, choice, steps), steps * costs.seconds_per_step(link, choice))
 
@@ -267,7 +269,7 @@ def _reprice(link: Link, tuned: _TunedCell) -> Point:
         if not math.isfinite(seconds):
             return 1.0
         choice = Choice({**settings, BATCHES: batches})
-        return costs.seconds_per_step(_link_of(tuned.entrant.entry, link), choice) / costs.seconds_per_step(
+        return costs.seconds_per_step(_link_of(tuned.entrant, link), choice) / costs.seconds_per_step(
             tuned.link, choice
         )
 

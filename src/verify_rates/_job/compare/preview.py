@@ -14,7 +14,7 @@ from verify_rates._job.compare.answer.comparison import Comparison
 from verify_rates._job.compare.answer.result import Study
 from verify_rates._job.compare.answer.text import wrap_item
 from verify_rates._job.pricing.number_formats import format_number, format_range
-from verify_rates._job.tuning.question.plan import CONSTANT
+from verify_rates._job.tuning.question.scope import CONSTANT
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted, meanwhile
@@ -30,14 +30,14 @@ class Preview:
     """
 
     def __init__(self, entrants: Sequence[Entrant]) -> None:
-        is_long = len(entrants) > 1 or any(entrant.task.is_large for entrant in entrants)
+        is_long = len(entrants) > 1 or any(entrant.question.is_large for entrant in entrants)
         shows_progress = is_wanted()
         self.waiting = list(filter(_is_predicted_before_runs, entrants)) if shows_progress and is_long else []
         self._large: dict[int, list[Study]] = {}  # the finished predictions on large problems
 
     def tell_first(self) -> None:
         """Compute and show the first prediction here.  On a small problem, that is faster than starting a process."""
-        if self.waiting and not self.waiting[0].task.is_large:
+        if self.waiting and not self.waiting[0].question.is_large:
             _tell_line(StudyBuilder(self.waiting.pop(0)).predict_studies())
 
     def tell(self, index: int, studies: list[Study]) -> None:
@@ -46,10 +46,10 @@ class Preview:
         Those on large problems end with their whole table.
         """
         _tell_line(studies)
-        if not self.waiting[index].task.is_large:
+        if not self.waiting[index].question.is_large:
             return
         self._large[index] = studies
-        if len(self._large) == sum(entrant.task.is_large for entrant in self.waiting):
+        if len(self._large) == sum(entrant.question.is_large for entrant in self.waiting):
             _tell_table(self.waiting[index], [self._large[finished] for finished in sorted(self._large)])
 
 
@@ -74,11 +74,11 @@ def summarise_in_a_line(studies: Sequence[Study]) -> str:
 
 def _is_predicted_before_runs(entrant: Entrant) -> bool:
     """Return whether the entrant has a prediction that is worth showing while its runs are made."""
-    plan = entrant.plan
-    if plan.is_map:  # the entrants of a map are single rows or cells of its table
+    scope = entrant.scope
+    if scope.is_map:  # the entrants of a map are single rows or cells of its table
         return False
-    follows_deco = entrant.entry.control is not None  # a rule chooses its delay and its compression
-    return not (plan.predict_only or entrant.task.is_training or follows_deco) and plan.schedule == CONSTANT
+    follows_deco = entrant.control is not None  # a rule chooses its delay and its compression
+    return not (scope.predict_only or entrant.question.goal.is_loss or follows_deco) and scope.schedule == CONSTANT
 
 
 def _tell_line(studies: Sequence[Study]) -> None:
@@ -89,7 +89,7 @@ def _tell_line(studies: Sequence[Study]) -> None:
 def tabulate(entrant: Entrant, results: Sequence[list[Study]]) -> str:
     """Return the table of some entrants' studies, each over the axes of this one."""
     result, by_axis = None, zip(*sorted(results, key=lambda studies: studies[0].problem), strict=True)
-    for axis, studies in reversed(list(zip(entrant.plan.axes, by_axis, strict=True))):
+    for axis, studies in reversed(list(zip(entrant.scope.axes, by_axis, strict=True))):
         result = Comparison(axis.name, axis.values, "", list(studies), result, dict(axis.fixed))
     assert result is not None
     return result._race.write_tables()

@@ -24,9 +24,9 @@ from verify_rates._job.pricing.network import Network, plain_options
 from verify_rates._job.pricing.run_seconds import as_given, with_defaults, without_defaults
 from verify_rates._job.pricing.sample_time import Samples
 from verify_rates._job.pricing.values import as_list
-from verify_rates._job.tuning.question.entries import MethodSpec, list_value_names, method_of
-from verify_rates._job.tuning.question.plan import MIN_SEEDS
-from verify_rates._job.tuning.question.task import gradient_spread
+from verify_rates._job.tuning.question.error_measures import gradient_spread
+from verify_rates._job.tuning.question.listed_methods import MethodSpec, list_value_names, method_of
+from verify_rates._job.tuning.question.scope import MIN_SEEDS
 from verify_rates._job.tuning.runs.entrant import SGD
 from verify_rates.errors import UsageError, found
 from verify_rates.problems._default_tasks import TARGETS, default_tasks

@@ -14,7 +14,7 @@ from verify_rates._job.pricing.axes import Axis, Link
 from verify_rates._job.pricing.number_formats import format_settings
 from verify_rates._job.pricing.settings import BATCHES, Choice
 from verify_rates._job.tuning.cost_search import meter_of
-from verify_rates._job.tuning.question.plan import CONSTANT
+from verify_rates._job.tuning.question.scope import CONSTANT
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.runner import FRESH_SEED_OFFSET
 from verify_rates._support.lazy_imports import later
@@ -40,27 +40,27 @@ def with_experiments(study: Study, entrant: Entrant, axis: Axis) -> Study:
 
 def experiment_of(entrant: Entrant, link: Link, point: Point) -> Experiment:
     _require_repeatable(entrant, has_arrived=math.isfinite(point.tuned))
-    runs = {"seeds": point.tuned_seeds, "seed": entrant.plan.seed + FRESH_SEED_OFFSET, **point.tuned_run}
+    runs = {"seeds": point.tuned_seeds, "seed": entrant.question.seed + FRESH_SEED_OFFSET, **point.tuned_run}
     choice = {**point.tuned_settings, BATCHES: point.tuned_batches}  # DeCo's rule reads the batch
     return entrant.experiment_at(link, choice, point.tuned_gamma, **runs)
 
 
 def _require_repeatable(entrant: Entrant, *, has_arrived: bool = True) -> None:
-    plan, entry = entrant.plan, entrant.entry
+    scope = entrant.scope
     obstacles = {
-        "nothing was run": plan.predict_only,
+        "nothing was run": scope.predict_only,
         "its runs have not reached the target": not has_arrived,
         "its time is interpolated between two schedules of different lengths, so no single run has it": (
-            plan.schedule != CONSTANT
+            scope.schedule != CONSTANT
         ),
-        "it was timed to a value of the loss, and an experiment to a fraction of the first error": plan.budget,
+        "it was timed to a value of the loss, and an experiment to a fraction of the first error": scope.budget,
         "it is asynchronous; write one with its buffer as sampled, and a compute time for each worker": (
-            entry.is_asynchronous
+            entrant.is_asynchronous
         ),
-        "a rule changes its delay and its compression during the run, which simulate does not do": entry.adapts,
+        "a rule changes its delay and its compression during the run, which simulate does not do": entrant.adapts,
     }
     for reason in (reason for reason, applies in obstacles.items() if applies):
-        raise Unsupported(f"an experiment that repeats {entry.label}: {reason}")
+        raise Unsupported(f"an experiment that repeats {entrant.label}: {reason}")
 
 
 def explain_bounds(entrants: Sequence[Entrant], studies: Sequence[Study]) -> Explanations:
@@ -70,10 +70,10 @@ def explain_bounds(entrants: Sequence[Entrant], studies: Sequence[Study]) -> Exp
         middle = len(study.points) // 2
         point, name = study.points[middle], f"{study.title} on {study.problem}" if has_problems else study.title
         try:
-            if study.is_claim or entrant.entry.control or not math.isfinite(point.bound):
+            if study.is_claim or entrant.control or not math.isfinite(point.bound):
                 raise Unsupported("no estimate of the causes, since guarantee has not proved its time")
             choice = {**point.settings, BATCHES: point.batches}
-            asked = with_own_values(entrant.experiment_at(entrant.plan.axes[0].links[middle], choice, point.gamma))
+            asked = with_own_values(entrant.experiment_at(entrant.scope.axes[0].links[middle], choice, point.gamma))
             name += f" with {format_settings({**point.settings, 'accumulate': point.batches})}"
             found[name] = guarantee(asked, covered_run=False).explain()
         except Unsupported as why:
@@ -84,7 +84,7 @@ def explain_bounds(entrants: Sequence[Entrant], studies: Sequence[Study]) -> Exp
 def require_timed(entrant: Entrant) -> None:
     """Time one step, so that a network that cannot time the ledger is refused before the tuning."""
     _require_repeatable(entrant)
-    meter_of(entrant.experiment_at(entrant.plan.links[0], entrant.mildest, TRIAL_RATE, steps=1)).cost(1)
+    meter_of(entrant.experiment_at(entrant.scope.links[0], entrant.mildest, TRIAL_RATE, steps=1)).cost(1)
 
 
 def meter_of_runs(entrant: Entrant, link: Link, choice: Choice, point: Point) -> Meter:

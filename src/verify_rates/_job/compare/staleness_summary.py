@@ -14,14 +14,14 @@ from typing import cast
 import numpy as np
 
 from verify_rates._job.compare.answer.result import Arrived
+from verify_rates._job.experiment.question import Question
 from verify_rates._job.pricing.participation import are_uneven, minimiser_for
 from verify_rates._job.pricing.settings import BUFFER, Choice
-from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs.search_space import SearchSpace
 from verify_rates._job.tuning.runs.table_costs import TableCosts
 
 
-def summarise_updates(space: SearchSpace, choice: Choice, task: Task) -> Arrived:
+def summarise_updates(space: SearchSpace, choice: Choice, question: Question) -> Arrived:
     """Return the ages of the updates at this choice, the workers' fractions of them, and the shift of the minimiser.
 
     ``space`` has the network and all buffer sizes on offer, and ``choice`` the tuned one.  The ``timing`` comes from a
@@ -48,17 +48,21 @@ def summarise_updates(space: SearchSpace, choice: Choice, task: Task) -> Arrived
         dropped=timing.dropped,
         shares=fractions.tolist(),
         buffer_of_shares=uneven_buffer,
-        shift=measure_shift(multipliers, task) if np.ptp(multipliers) else 0.0,
+        shift=measure_shift(multipliers, question) if np.ptp(multipliers) else 0.0,
         reweighted=rounds.reweights,
     )
 
 
-def measure_shift(fractions: np.ndarray, task: Task) -> float:
+def measure_shift(fractions: np.ndarray, question: Question) -> float:
     """Return the error at the minimiser of the weighted objective, over the first error; NaN if it is unknown."""
-    other = minimiser_for(fractions, task.problem) if task.measure in ("distance", "function_gap") else None
+    other = (
+        minimiser_for(fractions, question.problem) if question.goal.measure in ("distance", "function_gap") else None
+    )
     if other is None:
         return math.nan
-    problem, x_star = task.problem, np.asarray(task.problem.constants.x_star)
-    if task.measure == "distance":
-        return float(np.sum((other - x_star) ** 2)) / task.first_distance
-    return max(0.0, problem.value(other) - problem.value(x_star)) / (problem.value(task.start) - problem.value(x_star))
+    problem, x_star = question.problem, np.asarray(question.problem.constants.x_star)
+    if question.goal.measure == "distance":
+        return float(np.sum((other - x_star) ** 2)) / question.first_distance
+    return max(0.0, problem.value(other) - problem.value(x_star)) / (
+        problem.value(question.start) - problem.value(x_star)
+    )

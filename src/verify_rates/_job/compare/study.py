@@ -18,6 +18,7 @@ from verify_rates._job.compare.answer.doubts import with_notes
 from verify_rates._job.compare.answer.result import Arrived, Basis, Facts, Goal, Point, Study, Trace, Tuning
 from verify_rates._job.compare.repetition import meter_of_runs, require_timed
 from verify_rates._job.compare.staleness_summary import summarise_updates
+from verify_rates._job.compare.task_words import describe_task, name_class
 from verify_rates._job.experiment.caveats import SHARED_HESSIAN, find_in_data, find_moved_minimiser
 from verify_rates._job.experiment.costs import Meter
 from verify_rates._job.pricing.axes import Axis, Link
@@ -28,7 +29,7 @@ from verify_rates._job.pricing.trace_costs import TraceCosts
 from verify_rates._job.race.record import MISS
 from verify_rates._job.race.task import differ_only_by_shifts
 from verify_rates._job.tuning.network_search import NetworkSearch
-from verify_rates._job.tuning.question.entries import DELAY
+from verify_rates._job.tuning.question.open_question import DELAY
 from verify_rates._job.tuning.runs.deco_controller import StaticDeco
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.probes import has_momentum, name_simpler_method
@@ -79,8 +80,8 @@ class StudyBuilder:
 
     def results(self) -> list[Study]:
         """Predict, tune, add the worst case, and return one study for each axis."""
-        plan = self.entrant.plan
-        if plan.predict_only:
+        scope = self.entrant.scope
+        if scope.predict_only:
             return self.predict_studies()
 
         if self.entrant.has_ledger:
@@ -93,36 +94,36 @@ class StudyBuilder:
             warnings.append(SEED_WARNING)
         common = with_notes(replace(common, doubts=warnings), warnings=warnings)
 
-        if not plan.worst_case or self.entrant.task.is_training:
-            return [self._add_measured_points(common, axis) for axis in plan.axes]
+        if not scope.worst_case or self.entrant.question.goal.is_loss:
+            return [self._add_measured_points(common, axis) for axis in scope.axes]
         if reason := self._why_no_bound():
-            return [self._add_measured_points(replace(common, origin=reason), axis) for axis in plan.axes]
+            return [self._add_measured_points(replace(common, origin=reason), axis) for axis in scope.axes]
 
         self._search.announce("the worst case")
         if isinstance(self.entrant, StaticDeco):
-            return [deco_bound.add_bound(self.entrant, self._add_measured_points(common, plan.axes[0]))]
+            return [deco_bound.add_bound(self.entrant, self._add_measured_points(common, scope.axes[0]))]
         band = Band(
             self.entrant, {link: self._search.usual_choice_on(one) for link, one in self._search.spaces.items()}
         )
         self._search.announce("the verdict")
         common = band.add_verdict(common)
-        return [band.add_edges(self._add_measured_points(common, axis), axis) for axis in plan.axes]
+        return [band.add_edges(self._add_measured_points(common, axis), axis) for axis in scope.axes]
 
     def _why_no_bound(self) -> str:
         """Say why no theorem can cover these runs; empty if one may."""
-        if self.entrant.entry.is_asynchronous:
+        if self.entrant.is_asynchronous:
             return "bounds draw the workers uniformly, but here the first to finish arrive"
         if self.entrant.rule:
             return "the network decides who takes part; guarantee proves a bound where that sample is uniform"
-        if self.entrant.entry.control and self.entrant.entry.control.rule:
+        if self.entrant.control and self.entrant.control.rule:
             return "a bound must cover all that your rule may ever choose, and that is not known"
-        if isinstance(self.entrant, StaticDeco) and has_weights(self.entrant.task.problem):
+        if isinstance(self.entrant, StaticDeco) and has_weights(self.entrant.problem):
             return "its bound needs weights=equal"
         if self.entrant.acts_on_tensors:
             return "it acts on each tensor, and a bound is about one matrix"
-        if splits_of(self.entrant.task.problem) > 1:
+        if splits_of(self.entrant.problem) > 1:
             return "a bound has the constants of one split of the data, so it needs splits=1"
-        if has_epochs(self.entrant.entry.method):
+        if has_epochs(self.entrant.method):
             return "the proofs do not cover the shuffled passes of epochs; a bound needs H in their place"
         return ""
 
@@ -130,53 +131,52 @@ class StudyBuilder:
         """Return one study for each axis, without runs."""
         self._search.predict()
         common = self._start_predicted_study()
-        return [self._add_predicted_points(common, axis) for axis in self.entrant.plan.axes]
+        return [self._add_predicted_points(common, axis) for axis in self.entrant.scope.axes]
 
     # --- what all networks share ---
 
     def _start_study(self, chosen: list[Choice]) -> Study:
         """Return a study without points, which has all that the networks share.  ``chosen`` has their best choices."""
-        entrant, entry = self.entrant, self.entrant.entry
-        space = entrant.search_space(entrant.plan.links[0])
+        entrant = self.entrant
+        space = entrant.search_space(entrant.scope.links[0])
         tuned = [setting for setting in space.settings if setting.is_tuned]
 
         # The notes name each hyper-parameter that nobody has chosen.
-        usual = {**entry.method.hyper._field_defaults, **entry.fixed}
-        named = {"gamma", *(setting.name for setting in tuned), *entry.hyper, *entry.derived}
-        if has_epochs(entry.method):
+        usual = {**entrant.method.hyper._field_defaults, **entrant.fixed}
+        named = {"gamma", *(setting.name for setting in tuned), *entrant.hyper, *entrant.derived}
+        if has_epochs(entrant.method):
             named.add("H")  # they set it
-        if entry.is_asynchronous:
+        if entrant.is_asynchronous:
             named.add(DELAY)  # the time line sets it
-        if entrant.rule or entrant.plan.sampled:
-            named.add(share_name(entry.method))
+        if entrant.rule or entrant.question.sampled:
+            named.add(share_name(entrant.method))
 
         # A list may begin with beta = 0, so momentum is probed at the largest listed values.
-        with_lists = entrant.mildest | {name: values[-1] for name, values in entry.lists.items()}
+        with_lists = entrant.mildest | {name: values[-1] for name, values in entrant.lists.items()}
         tuning = Tuning(
             settings=[setting.label for setting in tuned if setting.name != BATCHES],
             batches=[int(count) for count in space.values.get(BATCHES, ())],
-            schedule=entrant.plan.schedule,
+            schedule=entrant.scope.schedule,
             has_momentum=has_momentum(entrant, with_lists),
         )
-        problem, caveats = entrant.task.problem, list(find_caveats(entrant, chosen))
-        if entrant.plan.sampled and not entrant.task.is_training:
-            hyper, options = entry.variants[0]._asdict(), entrant.plan.run_options(entry)
-            hyper |= {name: entrant.plan.sampled / problem.n} if (name := share_name(entry.method)) else {}
-            setup = Setup(entry.method, hyper, problem, None, None, entrant.task.start, options, frozenset())
-            caveats += find_moved_minimiser(setup, entrant.task.measure, entrant.task.target)
-        if differ_only_by_shifts(problem) and entry.method.kinds.get("x") is Kind.PER_WORKER:
+        problem, caveats = entrant.problem, list(find_caveats(entrant, chosen))
+        if entrant.question.sampled and not entrant.question.goal.is_loss:
+            hyper, options = entrant.variants[0]._asdict(), entrant.run_options
+            hyper |= {name: entrant.question.sampled / problem.n} if (name := share_name(entrant.method)) else {}
+            setup = Setup(entrant.method, hyper, problem, None, None, entrant.question.start, options, frozenset())
+            caveats += find_moved_minimiser(setup, entrant.question.goal.measure, entrant.question.goal.target)
+        if differ_only_by_shifts(problem) and entrant.method.kinds.get("x") is Kind.PER_WORKER:
             caveats.append(SHARED_HESSIAN)
         split = str(problem.shards).replace("homogeneous", "iid") if isinstance(problem, Sharded) else ""
-        task = entrant.task
-        goal = Goal.of(entrant.runner.measure_name, "last", entrant.runner.relative_target(task), task.loss)
+        goal = Goal.of(entrant.runner.measure_name, "last", entrant.runner.relative_target(), entrant.runner.loss)
         study = Study(
-            method=entry.label,
-            title=entry.title,
-            problem=entrant.task.name,
-            convex=entrant.task.convex,
-            functions=entrant.task.functions,
-            task=entrant.task.in_words,
-            accuracy=entrant.runner.describe_accuracy(entrant.task),
+            method=entrant.label,
+            title=entrant.title,
+            problem=entrant.problem_name,
+            convex=entrant.is_convex,
+            functions=name_class(entrant),
+            task=describe_task(entrant),
+            accuracy=entrant.runner.describe_accuracy(),
             basis=Basis.RUNS,  # no bound so far; the band adds its kind and its origin
             origin="",
             points=[],
@@ -184,14 +184,16 @@ class StudyBuilder:
             defaults={name: value for name, value in usual.items() if name not in named},
             why_no_prediction=self.predictor.why_none,
             remarks=[*(caveat.text for caveat in caveats), *describe_runs(entrant, chosen)],
-            facts=Facts(split, task.is_training, [*find_in_data(problem), *caveats], entry.is_reference, goal),
+            facts=Facts(
+                split, entrant.question.goal.is_loss, [*find_in_data(problem), *caveats], entrant.is_reference, goal
+            ),
             tuning=tuning,
         )
         return with_notes(study, warnings=warn_of_runs(entrant))
 
     def _add_open_values(self, study: Study) -> Study:
         """Count the declared values among the tuned ones.  Only runs tune them."""
-        entrant, names = self.entrant, list(self.entrant.entry.open_values)
+        entrant, names = self.entrant, list(self.entrant.open_values)
         assert study.tuning is not None
         remarks = list(study.remarks)
         if names and not study.why_no_prediction:
@@ -237,7 +239,7 @@ class StudyBuilder:
         causes = self.predictor.explain_misses(
             [choice for link in misses for choice in self._search.favourites[link][:1]]
         )
-        if entrant.plan.is_map:  # only a map has the predicted times in its short answer, which is where warnings go
+        if entrant.scope.is_map:  # only a map has the predicted times in its short answer, which is where warnings go
             common, causes = with_notes(common, warnings=[f"Warning: the {cause}" for cause in causes]), []
         return replace(
             with_notes(common, [f"The {cause}" for cause in causes], self._warn_of_rounds(spaces)),
@@ -245,23 +247,23 @@ class StudyBuilder:
             traces=[
                 self._make_error_curve(space, *self._search.best_on(space))
                 for space in spaces
-                if not entrant.plan.is_map
+                if not entrant.scope.is_map
             ],
-            arrivals=[self._summarise_updates(space) for space in spaces if entrant.entry.is_asynchronous],
+            arrivals=[self._summarise_updates(space) for space in spaces if entrant.is_asynchronous],
             shortfall=next(filter(None, shortfalls), ""),
         )
 
     def _warn_of_rounds(self, spaces: list[SearchSpace]) -> list[str]:
         """Say whose data count how much, on the network where they differ most.  Asynchrony has its own sentences."""
         entrant = self.entrant
-        if entrant.entry.is_asynchronous or not entrant.rule:
+        if entrant.is_asynchronous or not entrant.rule:
             return []
         chosen = [(cast(TableCosts, space.costs), space.link, self._search.best_on(space)[0]) for space in spaces]
         tables = [costs.rounds(one) for costs, link, one in chosen if math.isfinite(costs.seconds_per_step(link, one))]
         worst = min(tables, key=lambda one: (one.timing.shares.min(), -one.timing.empty), default=None)
-        normalises = has_weights(entrant.task.problem) and entrant.plan.question.run_options["normalise"] is not False
-        warnings = warn_of_rounds(worst, entrant.task.problem, normalises=normalises) if worst else ()
-        return [f"Warning: in {entrant.entry.title}, {clause}" for clause in warnings]
+        normalises = has_weights(entrant.problem) and entrant.question.run_options["normalise"] is not False
+        warnings = warn_of_rounds(worst, entrant.problem, normalises=normalises) if worst else ()
+        return [f"Warning: in {entrant.title}, {clause}" for clause in warnings]
 
     # --- one network ---
 
@@ -271,7 +273,7 @@ class StudyBuilder:
         point = self._add_runs(blank, space, choice, tuned)
         if (single_batch := self._search.single_batch_space(space)) and not self.entrant.price_follows_run:
             point = replace(point, at_given_batch=_measured_seconds(single_batch, *self._search.best_on(single_batch)))
-        if self.entrant.entry.open_values and math.isfinite(point.tuned) and not self.predictor.why_none:
+        if self.entrant.open_values and math.isfinite(point.tuned) and not self.predictor.why_none:
             return replace(self._add_prediction(point, space, [self._predict_beside(choice, space)]), tunes_more=True)
         return self._add_test_of_prediction(self._add_prediction(point, space), space)
 
@@ -306,7 +308,7 @@ class StudyBuilder:
         }
         ends |= {
             name: choice[name]
-            for name, declared in self.entrant.entry.open_values.items()
+            for name, declared in self.entrant.open_values.items()
             if choice.get(name) in {declared.low, declared.high} - {0, 1}  # nothing lies beyond a share of 0 or 1
         }
         point = replace(point, at_ends=join_with_and(f"{name} = {value:.5g}" for name, value in ends.items()))
@@ -354,7 +356,7 @@ class StudyBuilder:
         """Fill in the measured seconds at the predicted choice, and whether the prediction has failed."""
         if self.predictor.why_none:
             return point
-        point = replace(point, tunes_more=bool(self.entrant.entry.open_values))
+        point = replace(point, tunes_more=bool(self.entrant.open_values))
         if not self._search.favourites[space.link]:
             return replace(point, prediction_failed=math.isfinite(point.tuned) and not point.tunes_more)
         tuner, choice = self._search.tuners[space.link], self._search.favourites[space.link][0]
@@ -365,7 +367,7 @@ class StudyBuilder:
 
     def _summarise_updates(self, space: SearchSpace) -> Arrived:
         choice, _ = self._search.best_on(space)
-        return summarise_updates(space, choice, self.entrant.task)
+        return summarise_updates(space, choice, self.entrant.question)
 
     def _make_error_curve(self, space: SearchSpace, choice: Choice, tuned: Tuned) -> Trace:
         """Return the errors of the tuned runs, over steps, bits and seconds."""
@@ -379,9 +381,9 @@ class StudyBuilder:
             bits, seconds = bits._replace(up=meter.convert(steps, "bits")), meter.convert(steps, "seconds")
             bits = bits._replace(down=meter.received(steps)) if meter.has_ledger else bits
         # A range widens with the number of seeds, so every method shows that of its first ones.
-        shown = np.vstack([errors[: entrant.plan.seeds], errors.mean(axis=0)])
+        shown = np.vstack([errors[: entrant.seeds], errors.mean(axis=0)])
         return Trace(
-            target=entrant.runner.eps(entrant.task),
+            target=entrant.runner.eps(),
             steps=steps.tolist(),
             error=_round_all(errors.mean(axis=0)),
             low=_round_all(shown.min(axis=0)),

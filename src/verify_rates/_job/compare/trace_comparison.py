@@ -24,9 +24,9 @@ from verify_rates._job.pricing.number_formats import format_number, format_range
 from verify_rates._job.pricing.settings import BATCHES, DELTA, Choice
 from verify_rates._job.pricing.trace_costs import TraceCosts
 from verify_rates._job.tuning.question.deco_options import ADAPTIVE, BASE_METHOD
-from verify_rates._job.tuning.question.entries import DELAY, Entry, choose_compressor
-from verify_rates._job.tuning.question.plan import Plan
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.listed_methods import choose_compressor
+from verify_rates._job.tuning.question.open_question import DELAY, OpenQuestion
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates._job.tuning.runs.deco_controller import AdaptiveDeco, BestInHindsight, StaticDeco
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._support.lists import join_with_and
@@ -46,28 +46,28 @@ NO_PREDICTION = {
 OF_THE_BOUND = ("settings", "batches", "gamma", "regime", "pace", "bound", "forced", "at_numbers")
 
 
-def check_trace_options(entries: Sequence[Entry], tasks: Sequence[Task], plan: Plan) -> None:
+def check_trace_options(entries: Sequence[OpenQuestion], scope: Scope) -> None:
     """Refuse a method that needs a trace and has none, and all that a trace cannot time."""
     following_deco = [entry for entry in entries if entry.control]
-    if plan.network.recording is None:
+    if scope.network.recording is None:
         if following_deco:
             raise UsageError(
                 f"{following_deco[0].label} chooses by the link; give a trace or a bandwidth, and leave over out."
             )
         return
-    require_fixed_speeds(plan.network.speeds.bandwidths, plan.network.speeds.random)
+    require_fixed_speeds(scope.network.speeds.bandwidths, scope.network.speeds.random)
     for entry in entries:
         if entry.is_asynchronous:
             raise UsageError(
                 f"the workers of {entry.label} do not wait, and that is not timed on a trace; leave it out."
             )
     for entry in following_deco:
-        _require_deco_assumptions(entry, tasks[0], plan)
+        _require_deco_assumptions(entry, scope)
 
 
-def _require_deco_assumptions(entry: Entry, task: Task, plan: Plan) -> None:
+def _require_deco_assumptions(entry: OpenQuestion, scope: Scope) -> None:
     """Refuse what DeCo's rule does not model.  It knows one transfer and latency a step, and chooses delta itself."""
-    network, messages = plan.network, choose_compressor(entry, task.problem)
+    network, messages = scope.network, choose_compressor(entry)
     unmodelled = {
         f"a collective other than {DIRECT}": network.collective not in (None, UPLOADS, DIRECT),
         "a blocking link": network.link != "fifo",
@@ -75,7 +75,7 @@ def _require_deco_assumptions(entry: Entry, task: Task, plan: Plan) -> None:
     }
     if named := [name for name, is_given in unmodelled.items() if is_given]:
         raise UsageError(f"DeCo's rule is for one transfer a step, and not for {named[0]}; leave one of them out.")
-    if not (messages and messages.is_tuned) or any(link.delta is not None for link in plan.links):
+    if not (messages and messages.is_tuned) or any(link.delta is not None for link in scope.links):
         raise UsageError(
             f"{entry.label} chooses the compression ratio itself; leave delta out, and name topk or randk without k."
         )
@@ -83,7 +83,7 @@ def _require_deco_assumptions(entry: Entry, task: Task, plan: Plan) -> None:
         raise UsageError(
             f"a claim is about fixed settings, and {ADAPTIVE} changes them; compare {BASE_METHOD} instead."
         )
-    if plan.predict_only and entry.adapts:
+    if scope.predict_only and entry.adapts:
         raise UsageError(
             f"{ADAPTIVE} changes its delay and its compression ratio, which has no prediction; it needs runs."
         )
@@ -120,17 +120,17 @@ def _join_parts(entrant: Entrant, parts: Sequence[Entrant], studies: Sequence[li
     }
     if not by_link:  # it was not split
         return studies[0]
-    return [_join_networks(by_link, axis) for axis in entrant.plan.axes]
+    return [_join_networks(by_link, axis) for axis in entrant.scope.axes]
 
 
 def _split_by_network(entrant: Entrant) -> list[Entrant]:
     """Return one entrant for each network if the method follows DeCo's rule, and else a single one."""
-    entry, plan = entrant.entry, entrant.plan
-    if not entry.control:
-        return [BestInHindsight.converted_from(entrant) if entry.is_in_hindsight else entrant]
-    axes = {axis.link_at(value): replace(axis, values=[value]) for axis in plan.axes for value in axis.values}
-    kind = AdaptiveDeco if entry.adapts else StaticDeco
-    return [kind.converted_from(replace(entrant, plan=replace(plan, axes=(axis,)))) for axis in axes.values()]
+    scope = entrant.scope
+    if not entrant.control:
+        return [BestInHindsight.converted_from(entrant) if entrant.is_in_hindsight else entrant]
+    axes = {axis.link_at(value): replace(axis, values=[value]) for axis in scope.axes for value in axis.values}
+    kind = AdaptiveDeco if entrant.adapts else StaticDeco
+    return [kind.converted_from(replace(entrant, scope=replace(scope, axes=(axis,)))) for axis in axes.values()]
 
 
 def _insert_choices_of_rule(entrant: StaticDeco, study: Study) -> Study:
@@ -145,7 +145,7 @@ def _insert_choices_of_rule(entrant: StaticDeco, study: Study) -> Study:
         point = replace(point, rule_settings=entrant.choice_for_model(point.tuned_batches))
     if point.predicted_settings:
         point = replace(point, predicted_settings=_static_choice(entrant, point.predicted_batches))
-    objective = entrant.control.objective
+    objective = entrant.deco_options.objective
     remark = f"{study.title} minimises {objective} once, for the mean bandwidth and latency of the whole trace"
     return with_notes(replace(study, points=[point]), [remark], _warn_of_least_delta(entrant, point.tuned_batches))
 
@@ -155,7 +155,7 @@ def _warn_of_least_delta(entrant: StaticDeco, batches: int) -> Iterator[str]:
     if entrant.bits(least) > entrant.deco_rule(batches).compute * entrant.mean_link.bandwidth:
         yield (
             f"Warning: DeCo's rule asks for a delta below {format_number(least)}, "
-            f"the least that is tried with this problem's {entrant.task.problem.d:,} entries"
+            f"the least that is tried with this problem's {entrant.problem.d:,} entries"
         )
 
 
@@ -168,7 +168,7 @@ def _insert_adaptive_choices(entrant: AdaptiveDeco, study: Study) -> Study:
         means = {f"mean_{DELTA}": float(deltas.mean()), f"mean_{DELAY}": float(delays.mean())}
         courses = list(_record_courses(entrant, point.tuned_batches, steps=delays.shape[1]))
 
-    control, title, warnings = entrant.control, study.title, []
+    control, title, warnings = entrant.deco_options, study.title, []
     remarks = [
         f"{title} minimises {control.objective} once in {control.every} steps, for the link that its finished "
         "transfers have shown; we wrote the paper's rule from memory",
@@ -217,10 +217,10 @@ def _join_networks(by_link: Mapping[Link, Study], axis: Axis) -> Study:
 
 def _is_rival_of(entrant: Entrant, other: Entrant) -> bool:
     """Return whether the first tunes tau and delta, and the other is DeCo's static choice with the same steps."""
-    is_static = other.entry.control and not other.entry.adapts
-    is_alike = entrant.task is other.task and entrant.entry.compressor == other.entry.compressor
-    tunes_both = entrant.entry.is_in_hindsight or entrant.entry == replace(other.entry, control=None)
-    return bool(tunes_both and is_static and is_alike and not entrant.plan.predict_only)
+    is_static = other.control and not other.adapts
+    is_alike = entrant.problem_name == other.problem_name and entrant.asked.compressor == other.asked.compressor
+    tunes_both = entrant.is_in_hindsight or entrant.label == replace(other, control=None).label
+    return bool(tunes_both and is_static and is_alike and not entrant.scope.predict_only)
 
 
 def _take_faster_points(study: Study, other: Study) -> Study:
@@ -237,17 +237,17 @@ def _take_faster_points(study: Study, other: Study) -> Study:
 
 def _with_notes_on_trace(study: Study, entrant: Entrant, entrants: Sequence[Entrant]) -> Study:
     """Say what the trace rules out, what was made of it, and where the method's steps were not timed as they are."""
-    plan, costs, recording, name = entrant.plan, entrant.costs, entrant.plan.network.recording, study.title
+    scope, costs, recording, name = entrant.scope, entrant.costs, entrant.scope.network.recording, study.title
     assert recording is not None and isinstance(costs, TraceCosts)
     remarks, warnings = list(recording.remarks()), [] if recording.is_constant else list(recording.warnings())
-    if adaptive := join_with_and(dict.fromkeys(one.entry.title for one in entrants if one.entry.adapts)):
-        if plan.predict_only:  # beside runs, the table has no prediction
+    if adaptive := join_with_and(dict.fromkeys(one.title for one in entrants if one.adapts)):
+        if scope.predict_only:  # beside runs, the table has no prediction
             warnings.append(f"Warning: the prediction leaves out {adaptive}")
         else:
             remarks.append(f"The prediction leaves out {adaptive}")
-    if "chance" in entrant.entry.operations or costs.network(plan.links[0]).draws_graphs:
+    if "chance" in entrant.operations or costs.network(scope.links[0]).draws_graphs:
         remarks.append(f"On the trace, what {name} draws for all workers is timed as if it came at even intervals")
-    if not (entrant.entry.control or recording.is_constant):
+    if not (entrant.control or recording.is_constant):
         timed = [point for point in study.points if math.isfinite(point.tuned)]
         limits = ((costs.max_simulated_steps(Choice(point.tuned_settings)), point.tuned_steps) for point in timed)
         if passed := [limit for limit, steps in limits if limit < steps]:

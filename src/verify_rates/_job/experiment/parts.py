@@ -10,10 +10,10 @@ import numpy as np
 from verify_rates._arguments.spellings import has_values, split_method
 from verify_rates._job.experiment.problem_changes import letters_of
 from verify_rates._support.lazy_imports import later
-from verify_rates.errors import UsageError
+from verify_rates.errors import Unsupported, UsageError
 from verify_rates.problems._digest import fingerprint_of
 from verify_rates.problems._sums.problem import Sum
-from verify_rates.problems.base import Family
+from verify_rates.problems.base import Family, Problem
 from verify_rates.solvers._specs import option
 from verify_rates.solvers._tracing.program import is_ours
 from verify_rates.solvers.compressors import _of_each_link, get_compressor
@@ -72,6 +72,14 @@ def write_problem(problem: Oracle) -> str:
     if options is None or not all(map(_is_literal, options.values())):
         return f"<{problem.name} {(fingerprint_of(problem) or f'{id(problem):x}')[-8:]}>"
     return f"get_problem({problem.name!r}{''.join(f', {name}={value!r}' for name, value in options.items())})"
+
+
+def describe_problem(problem: Oracle) -> dict[str, object] | None:
+    """Return the name and the options that make the problem again; None if it cannot be written down."""
+    try:
+        return problem.describe() if isinstance(problem, Problem) else None
+    except Unsupported:
+        return None
 
 
 def _is_literal(value: object) -> bool:

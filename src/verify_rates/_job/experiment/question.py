@@ -4,6 +4,7 @@ An ``Experiment`` is its public face, and keeps what the user has typed.  The qu
 words, and tells the user's values from those that the tool has chosen or may still choose.
 """
 
+import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from functools import cached_property, partial
@@ -14,9 +15,15 @@ import numpy as np
 from verify_rates._job.experiment.problem_changes import made_once
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError, whole
+from verify_rates.problems._digest import fingerprint_of
 from verify_rates.problems._gradient_accumulation import accumulated, batches_of_full_pass, with_full_passes
-from verify_rates.solvers._losses import rises
+from verify_rates.problems._known_constants import global_constants
+from verify_rates.problems.base import Problem
+from verify_rates.solvers._caching.setup_cache import digest_of
+from verify_rates.solvers._engine.batched_measures import LARGE_DATA
+from verify_rates.solvers._losses import LOSSES, rises
 from verify_rates.solvers._start_and_rounds import possible_words
+from verify_rates.solvers._worker_weights import weighted_mean
 from verify_rates.solvers.method import Method
 from verify_rates.solvers.oracle import Oracle
 
@@ -26,6 +33,9 @@ with later():
 
 FULL_PASS = "full"
 LEARNING_RATES = ("gamma", "lr")
+# Tuning takes minutes beyond either size.
+WIDE = 1000  # dimensions
+MUCH_DATA = 10**6  # stored entries
 
 
 class Goal(NamedTuple):
@@ -38,6 +48,11 @@ class Goal(NamedTuple):
     @property
     def is_accuracy(self) -> bool:
         return rises(self.measure)
+
+    @property
+    def is_loss(self) -> bool:
+        """Whether it names a loss or an accuracy, whose best value nobody knows."""
+        return isinstance(self.measure, str) and self.measure in LOSSES
 
 
 @dataclass(frozen=True, eq=False, kw_only=True)
@@ -93,6 +108,12 @@ class Question:
             raise UsageError(f"{self.problem.name} draws no batches that a full pass could replace; give a number.")
         return int(count)
 
+    @property
+    def sampled(self) -> int | None:
+        """The workers that a step draws."""
+        sampled = self.run_options["sampled"]
+        return None if sampled is None else whole(sampled, "sampled")
+
     @cached_property
     def problem_as_run(self) -> Oracle:
         if self.accumulate == FULL_PASS:
@@ -119,3 +140,58 @@ class Question:
     def speeds(self) -> object:
         """The mean seconds of each worker's gradient, if the step reads them."""
         return self.engine_options(self.method, self.batches).get("speeds", ())
+
+    # --- the start, and what the problem is like ---
+
+    @cached_property
+    def start(self) -> np.ndarray:
+        if self.x0 and len(self.x0) != self.problem.d:
+            raise UsageError(f"x0 must be a vector of {self.problem.d} numbers.")
+        own = getattr(self.problem, "start", np.zeros(self.problem.d))
+        return np.asarray(self.x0 or own)
+
+    @cached_property
+    def first_value(self) -> float:
+        return float(self.problem.value(self.start))
+
+    @cached_property
+    def first_gradient(self) -> float:
+        """The squared gradient at the start."""
+        return float(np.sum(weighted_mean(self.problem, self.problem.grads(self.start)) ** 2))
+
+    @property
+    def first_distance(self) -> float:
+        """The squared distance that runs measure at the start.  The D of bounds also allows for the error of x*."""
+        return float(np.sum((self.start - self.problem.constants.x_star) ** 2))
+
+    @cached_property
+    def is_convex(self) -> bool:
+        """Whether the errors are those of a strongly convex problem.  That says nothing about the floor of a loss."""
+        return not self.goal.is_loss and is_strongly_convex(self.problem)
+
+    @property
+    def smoothness(self) -> float | None:
+        """The largest L of a worker, if that is known.  It needs no minimiser."""
+        L = global_constants(self.problem).L_max
+        return float(L) if L is not None and math.isfinite(L) else None
+
+    @property
+    def is_large(self) -> bool:
+        """Whether its runs take much longer than their prediction."""
+        return self.problem.d > WIDE or np.size(getattr(self.problem, "A", ())) > MUCH_DATA
+
+    @property
+    def has_costly_errors(self) -> bool:
+        """Whether its samples exceed the processor's cache, so that one error costs as much as many steps."""
+        return np.size(getattr(self.problem, "A", ())) >= LARGE_DATA
+
+    @cached_property
+    def fingerprint(self) -> str | None:
+        """A digest of the problem; None if its content is hidden."""
+        return (digest_of if isinstance(self.problem, Problem) else fingerprint_of)(self.problem)
+
+
+def is_strongly_convex(problem: Oracle) -> bool:
+    """Return whether every worker's function is strongly convex, and the minimiser is known."""
+    constants = problem.constants
+    return bool(constants.convex and constants.mu_min > 0 and constants.x_star is not None)

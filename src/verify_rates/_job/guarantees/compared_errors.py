@@ -12,7 +12,7 @@ from verify_rates._job.experiment.runs import setup_of
 from verify_rates._job.experiment.times import ERRORS, first_error, target_of
 from verify_rates._job.guarantees.findings import WITHOUT_PROOFS, Findings, Sweep
 from verify_rates._job.tuning.question.error_measures import usual_error
-from verify_rates._job.tuning.question.plan import Budget
+from verify_rates._job.tuning.question.scope import Budget
 from verify_rates.solvers._losses import LOSSES, prefers_held_out, rises
 
 

@@ -7,10 +7,11 @@ than one explicit function of the class needs.  The band of ``compare`` and ``ex
 import math
 from collections.abc import Mapping
 
+from verify_rates._job.experiment.question import Question
 from verify_rates._job.guarantees.assumptions import has_varying_sample, noise_at_minimiser
 from verify_rates._job.guarantees.noise_choice import sees_only_mean_gradient
-from verify_rates._job.tuning.question.task import Task
 from verify_rates.errors import Unsupported
+from verify_rates.problems._minimisers import widen_distance
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.theory._quadratic.lower_bounds import Forced
 from verify_rates.theory._quadratic.lower_bounds.search import ZOOMS
@@ -21,19 +22,37 @@ GRID_RATIO = 2 ** ZOOMS[-1]
 POWERS_AND_DIVISORS = {"function_gap": (1, 2), "grad_norm": (2, 1)}
 
 
-def constants_within_bounds(task: Task, batches: int) -> dict[str, float]:
+def constants_of(question: Question, *, is_convex: bool) -> dict[str, float]:
+    """Return those that are known and finite, by their symbols.  D, F0 and G0 are the errors at the start."""
+    problem, constants = question.problem, question.problem.constants
+    values = {
+        "n": problem.n,
+        "d": problem.d,
+        "L": constants.L_max,
+        "sigma2": constants.sigma2_sup if problem.stochastic else 0.0,
+        "zeta2_sup": constants.zeta2_sup,
+        "G0": question.first_gradient,
+    }
+    if math.isfinite(constants.f_star[0]):
+        values["F0"] = question.first_value - constants.f_star[0]
+    if is_convex:
+        distance = widen_distance(problem, question.first_distance)
+        values |= {"mu": constants.mu_min, "zeta2_star": constants.zeta2_star, "D": distance}
+    return {name: float(value) for name, value in values.items() if value is not None and math.isfinite(value)}
+
+
+def constants_within_bounds(values: dict[str, float], setup: Setup) -> dict[str, float]:
     """Return the constants of a hard function.  Its noise must lie in each class that a bound on the task may take."""
-    values = task.values_at(batches)
-    noise = noise_at_minimiser(task.problem_at(batches)) if task.convex else None
+    noise = noise_at_minimiser(setup.problem) if "mu" in values else None
     return values | {"sigma2": noise["sigma2"]} if noise else values
 
 
-def narrowest_constants(task: Task, batches: int, setup: Setup) -> dict[str, float]:
+def narrowest_constants(values: dict[str, float], setup: Setup) -> dict[str, float]:
     """Return the same for this method.  If it sees only the mean gradient, a bound may be for one worker with f."""
-    constants = constants_within_bounds(task, batches)
+    constants = constants_within_bounds(values, setup)
     if not sees_only_mean_gradient(setup):
         return constants
-    of_mean = task.problem.constants
+    of_mean = setup.problem.constants
     narrower = {"L": min(of_mean.L, of_mean.L_max), "mu": max(of_mean.mu, of_mean.mu_min)}
     return {name: narrower.get(name, value) for name, value in constants.items()}
 

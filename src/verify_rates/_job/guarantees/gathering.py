@@ -26,7 +26,7 @@ from verify_rates._job.guarantees.run_budget import longest_tuned_run
 from verify_rates._job.pricing.run_seconds import with_defaults
 from verify_rates._job.race.position import short_name
 from verify_rates._job.tuning.pending import PendingTuning, Tunings
-from verify_rates._job.tuning.question.plan import Budget, Plan
+from verify_rates._job.tuning.question.scope import Budget, Scope
 from verify_rates._work.process_pool import Pool
 from verify_rates.solvers._engine.history import History
 
@@ -77,7 +77,7 @@ def _on_network(answer: Findings, asked: Experiment) -> Findings:
 
 def with_pending_tunings(answers: Sweep[Findings], pool: Pool) -> Sweep[Findings]:
     """Say for which measure, and within which limit, each setting is to be tuned.  Nothing runs yet."""
-    asked, plans = {}, {}
+    asked, scopes = {}, {}
     errors = choose_compared_errors(answers)
     has_budgets = all(asks_for_last_value(setting.experiment) for setting in answers._settings.values())
     for name, setting in answers._settings.items():
@@ -85,19 +85,17 @@ def with_pending_tunings(answers: Sweep[Findings], pool: Pool) -> Sweep[Findings
             budget = find_budget(setting.experiment) if has_budgets else None
             own = with_own_values(setting.experiment)
             asked[setting.name_of_runs] = choose(own, measure=errors[name])
-            plans[setting.name_of_runs] = plan_tuning(own, budget, setting.schedule)
-    tunings = Tunings(asked, plans, pool, one_network=len(asked) == len(answers))
+            scopes[setting.name_of_runs] = scope_of(own, budget, setting.schedule)
+    tunings = Tunings(asked, scopes, pool, one_network=len(asked) == len(answers))
     pending = {name: PendingTuning(tunings, setting.name_of_runs) for name, setting in answers._settings.items()}
     return answers._with_tunings(pending)
 
 
-def plan_tuning(asked: Experiment, last_value: Budget | None = None, rate_formula: str = "") -> Plan:
+def scope_of(asked: Experiment, last_value: Budget | None = None, rate_formula: str = "") -> Scope:
     """The checked runs have values that a bound has chosen.  A first step is the same with and without proofs."""
     trial = first_step(asked)
     max_steps = max(longest_tuned_run(trial), USUAL_STEPS)
-    return Plan(
-        asked.question, setup=setup_of(trial), max_steps=max_steps, last_value=last_value, rate_formula=rate_formula
-    )
+    return Scope(setup=setup_of(trial), max_steps=max_steps, last_value=last_value, rate_formula=rate_formula)
 
 
 def plan_last_runs(answer: Findings, asked: Experiment) -> Experiment:

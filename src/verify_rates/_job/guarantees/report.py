@@ -117,7 +117,7 @@ def _describe_last_value(history: History, measure: str) -> str:
 
 
 def find_in_tuned_data(tuning: PendingTuning) -> list[caveats.Caveat]:
-    measure = tuning.plan.last_value.measure if tuning.plan.last_value else tuning.measure
+    measure = tuning.scope.last_value.measure if tuning.scope.last_value else tuning.measure
     is_held_out = measure in (*ACCURACIES, "held_out_loss")
     is_flattered = is_held_out and tuning.runs.hyper and not tuning.has_given_rate
     return [*tuning.runs.caveats, *([caveats.TUNED_ON_HELD_OUT] if is_flattered else [])]

@@ -87,7 +87,7 @@ class Timing(ProvedTimes):
         is_alike = tuning and rises(tuning.measure) == rises(self.measure)  # else a share means another thing
         if not (tuning and is_alike and tuning.asked.target == self.share):
             return None
-        is_searched = not (tuning.has_given_rate or tuning.plan.last_value)
+        is_searched = not (tuning.has_given_rate or tuning.scope.last_value)
         if not (tuning.runs.shortfall and is_searched and tuning.measure == self.measure):
             return tuning.runs
         return tuning.runs.beside(
@@ -235,8 +235,7 @@ def _as_curve(timing: Timing) -> Curve:
         values = np.column_stack([values[:, 0], answer.runs[:, later_steps]])
     elif (ends := steps % period == 0).sum() > 1:
         steps, values = steps[ends], values[:, ends]
-    errors = as_error(timing.measure, values)
-    return Curve(steps, errors, errors, as_error(timing.measure, timing.target), period)
+    return Curve(steps, as_error(timing.measure, values), as_error(timing.measure, timing.target), period)
 
 
 def _find_interval(curve: Curve, steps: float) -> tuple[float, float]:

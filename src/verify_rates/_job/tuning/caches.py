@@ -2,9 +2,8 @@
 
 from dataclasses import replace
 
-from verify_rates._job.tuning.question.entries import Entry
-from verify_rates._job.tuning.question.plan import Plan
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.open_question import OpenQuestion
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._work.fingerprints import names_in, stamp_of
 from verify_rates._work.process_pool import tell
@@ -16,23 +15,23 @@ from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers.compressors import get_compressor
 
 
-def make_entrant(entry: Entry, task: Task, plan: Plan) -> Entrant:
-    """Return the method on the task, with a cache for its finished work."""
-    require_unedited(task.problem)
-    if hidden := _uncacheable_parts(entry, task, plan):
-        tell(f"the runs of {entry.label} are not kept, since a change of its {hidden[0]} could not be seen")
-    entrant = Entrant.of(entry, task, plan, _open_cache(entry, task, plan))
-    return replace(entrant, sgd_cache=_open_cache(entrant.sgd.entry, task, plan))
+def make_entrant(one: OpenQuestion, scope: Scope) -> Entrant:
+    """Return the entrant with a cache for its finished work."""
+    require_unedited(one.problem)
+    entrant = Entrant.of(one, scope)
+    if hidden := _uncacheable_parts(entrant):
+        tell(f"the runs of {one.label} are not kept, since a change of its {hidden[0]} could not be seen")
+    return replace(entrant, cache=_open_cache(entrant), sgd_cache=_open_cache(entrant.sgd))
 
 
-def _open_cache(entry: Entry, task: Task, plan: Plan) -> Kept:
+def _open_cache(entrant: Entrant) -> Kept:
     """Return a cache whose stamp changes with the method's code; one that stores nothing if a change could hide."""
-    if _uncacheable_parts(entry, task, plan):
+    if _uncacheable_parts(entrant):
         return Kept()
     # The texts of the compressor and the graph may name a user's functions and files, which the stamp must cover.
-    names = names_in(*compressor_and_graph(entry, plan).values())
-    code = stamp_of(entry.method, names) + stamp_of_step(entry.method, entry.variants[0])
-    return Kept(code + repr(_probe_compressor(entry.compressor or entry.method.compressor, task.problem.d)))
+    parts = compressor_and_graph(entrant)
+    code = stamp_of(entrant.method, names_in(*parts.values())) + stamp_of_step(entrant.method, entrant.variants[0])
+    return Kept(code + repr(_probe_compressor(parts["compressor"], entrant.problem.d)))
 
 
 def _probe_compressor(text: object, d: int) -> Numbers:
@@ -43,15 +42,13 @@ def _probe_compressor(text: object, d: int) -> Numbers:
         return ()
 
 
-def _uncacheable_parts(entry: Entry, task: Task, plan: Plan) -> list[str]:
+def _uncacheable_parts(entrant: Entrant) -> list[str]:
     """Name the parts that are objects whose content cannot be hashed."""
-    parts = ["problem"] if task.fingerprint is None else []
-    parts += ["rule"] if entry.control and entry.control.rule else []
-    return parts + [name for name, part in compressor_and_graph(entry, plan).items() if not isinstance(part, str)]
+    parts = ["problem"] if entrant.question.fingerprint is None else []
+    parts += ["rule"] if entrant.control and entrant.control.rule else []
+    return parts + [name for name, part in compressor_and_graph(entrant).items() if not isinstance(part, str)]
 
 
-def compressor_and_graph(entry: Entry, plan: Plan) -> dict[str, object]:
-    return {
-        "compressor": entry.compressor or entry.method.compressor,
-        "graph": plan.run_options(entry).get("topology", ""),
-    }
+def compressor_and_graph(entrant: Entrant) -> dict[str, object]:
+    compressor = entrant.asked.compressor or entrant.method.compressor
+    return {"compressor": compressor, "graph": entrant.run_options.get("topology", "")}

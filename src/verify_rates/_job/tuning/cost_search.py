@@ -72,7 +72,7 @@ def cheapest(entrant: Entrant, tuner: Tuner, grid: SearchSpace, start: Found) ->
 def _scan(entrant: Entrant, trial: Trial) -> Iterator[Trial]:
     """Yield trials over the whole range of each declared value, since a low threshold silences nobody."""
     choice, gamma = trial
-    for name, coordinate in Points(choice, entrant.entry.open_values).coordinates.items():
+    for name, coordinate in Points(choice, entrant.open_values).coordinates.items():
         for place in coordinate.scanned_places:
             yield from ((choice | {name: coordinate.value_at(place)}, rate) for rate in (gamma, gamma / 2))
 
@@ -82,7 +82,7 @@ def _near(entrant: Entrant, grid: SearchSpace, trial: Trial) -> Iterator[Trial]:
     (choice, gamma), is_open = trial, entrant.given_rate is None
     yield from ((choice, gamma * 2**stride) for stride in RATE_STRIDES if is_open)
     others = [choice | other for other in grid.neighbours(choice) if grid.seconds_per_step(other) < math.inf]
-    for name, coordinate in Points(choice, entrant.entry.open_values).coordinates.items():
+    for name, coordinate in Points(choice, entrant.open_values).coordinates.items():
         others += [choice | {name: coordinate.value_at(coordinate.of(choice[name]) + move)} for move in (1, -1)]
     for rate in (gamma, gamma / 2) if is_open else (gamma,):
         yield from ((other, rate) for other in others)

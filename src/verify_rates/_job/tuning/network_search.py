@@ -12,7 +12,7 @@ from verify_rates._job.pricing.number_formats import format_quantity
 from verify_rates._job.pricing.settings import BATCHES, Choice, batches_of
 from verify_rates._job.tuning.cost_search import cheapest
 from verify_rates._job.tuning.prediction import Predictor
-from verify_rates._job.tuning.question.plan import LINEAR
+from verify_rates._job.tuning.question.scope import LINEAR
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.measured_runs import Found
 from verify_rates._job.tuning.runs.probes import is_plain_sgd
@@ -52,13 +52,13 @@ class NetworkSearch:
         self.predictor: Predictor = Predictor(entrant, special_case, of_sgd, is_wanted=predicts)
 
         # All networks share one tuner and its runs, unless the method is asynchronous.
-        on_links = {link: entrant.on_link(link) for link in entrant.plan.links}
+        on_links = {link: entrant.on_link(link) for link in entrant.scope.links}
         tuners = {id(own): Tuner(own, self.predictor, special_case) for own in on_links.values()}
         self.tuners = {link: tuners[id(own)] for link, own in on_links.items()}
         value_tuners = {id(own): ValueTuner(own, tuners[id(own)]) for own in on_links.values()}
         self._value_tuners = {link: value_tuners[id(own)] for link, own in on_links.items()}
 
-        self.spaces = {link: entrant.search_space(link) for link in entrant.plan.links}
+        self.spaces = {link: entrant.search_space(link) for link in entrant.scope.links}
         self.favourites: dict[Link, list[Choice]] = {}  # the predicted best choice, and its runners-up
         self._depends_on_seeds = False
         self._is_plain_sgd = cache(lambda choice: is_plain_sgd(entrant, choice))
@@ -84,7 +84,7 @@ class NetworkSearch:
         return self._value_tuners[space.link].needs_grid(space)
 
     def announce(self, what: str) -> None:
-        self._on_stage(f"{self.entrant.entry.label} on {self.entrant.task.problem.name}: {what}")
+        self._on_stage(f"{self.entrant.label} on {self.entrant.problem.name}: {what}")
 
     def predict(self) -> None:
         """Search the quadratic model for the best choices on each network."""
@@ -104,7 +104,7 @@ class NetworkSearch:
         if shows_prediction or any(map(self._needs_grid, self.spaces.values())):
             self.predict()
         for link in self.spaces:
-            if self.entrant.plan.axes:
+            if self.entrant.scope.axes:
                 rates = (format_quantity(name, getattr(link, name)) for name in ("latency", "bandwidth"))
                 self.announce(f"runs at {' and '.join(rates)}")
             self._tune(link)
@@ -132,8 +132,8 @@ class NetworkSearch:
         The search has other seeds.  Where the loss is flat, they can need many times the budget to reach it.  Every
         method gets this trial, or the first one would win by its luck alone.
         """
-        run, tuner = self.entrant.task.target_run, self.tuners[space.link]
-        if run is None or self.entrant.plan.schedule != LINEAR:
+        run, tuner = self.entrant.loss, self.tuners[space.link]
+        if not (run and run.steps) or self.entrant.scope.schedule != LINEAR:
             return
         choice, tuned = self._value_tuners[space.link].leader_on(space)
         slowdown = space.seconds(choice, tuned.convergence.steps) / space.seconds(space.mildest, run.steps)
@@ -144,7 +144,7 @@ class NetworkSearch:
     def single_batch_space(self, space: SearchSpace) -> SearchSpace | None:
         """Return the space with one batch a gradient if the method is plain SGD.  It shows what more batches gain."""
         tuned = [setting.name for setting in space.settings if setting.is_tuned]
-        if self.entrant.plan.is_map or self.entrant.entry.open_values:
+        if self.entrant.scope.is_map or self.entrant.open_values:
             return None
         if tuned == [BATCHES] and batches_of(space.mildest) == 1 and self._is_plain_sgd(space.mildest):
             return space.restrict({BATCHES: 1})

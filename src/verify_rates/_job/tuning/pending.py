@@ -10,7 +10,7 @@ from verify_rates._job.experiment.record import Experiment
 from verify_rates._job.experiment.runs import as_it_ran, require_as_it_ran
 from verify_rates._job.pricing.number_formats import format_number
 from verify_rates._job.pricing.run_seconds import RunClock
-from verify_rates._job.tuning.question.plan import Plan
+from verify_rates._job.tuning.question.scope import Scope
 from verify_rates._job.tuning.tuned_runs import TunedRuns
 from verify_rates._support.lazy_imports import later
 from verify_rates._support.progress import is_wanted, meanwhile, results_so_far, shown
@@ -32,7 +32,7 @@ class Tunings:
     """
 
     asked: Mapping[str, Experiment]
-    plans: Mapping[str, Plan]
+    scopes: Mapping[str, Scope]
     pool: Pool
     one_network: bool = False
     finished: dict[str, TunedRuns] = field(default_factory=dict)
@@ -45,9 +45,9 @@ class Tunings:
     def _finish(self) -> None:
         """The call may lie far back, so a user's part may have changed, and a cluster may have closed."""
         names = [name for name in self.asked if name not in self.finished]
-        questions = [(self.asked[name], self.plans[name]) for name in names]
+        questions = [(self.asked[name], self.scopes[name]) for name in names]
         for name in names:
-            require_as_it_ran(self.plans[name].first_step)
+            require_as_it_ran(self.scopes[name].first_step)
 
         stages = [f"tuning {self._title(name)}" for name in names]
         began, untold = time.monotonic(), []
@@ -64,8 +64,8 @@ class Tunings:
                         meanwhile(self._describe_time(untold.pop(0)))
 
     def _describe_time(self, name: str) -> str:
-        runs, setup = self.finished[name], self.plans[name].first_step
-        if self.plans[name].last_value:
+        runs, setup = self.finished[name], self.scopes[name].first_step
+        if self.scopes[name].last_value:
             return f"{self._title(name)} is {f'not tuned, since {runs.shortfall}' if runs.shortfall else 'tuned'}"
         if not math.isfinite(runs.steps):
             return f"{self._title(name)} has no tuned time, since {runs.shortfall}"
@@ -89,8 +89,8 @@ class PendingTuning(NamedTuple):
         return self.among.asked[self.name]
 
     @property
-    def plan(self) -> Plan:
-        return self.among.plans[self.name]
+    def scope(self) -> Scope:
+        return self.among.scopes[self.name]
 
     @property
     def measure(self) -> str:
@@ -116,23 +116,23 @@ class PendingTuning(NamedTuple):
 
     def experiment_like(self, other: Experiment) -> Experiment | None:
         """Return the experiment that repeats the tuned runs on the other's network; None if they have not arrived."""
-        has_answer = bool(self.runs.hyper) if self.plan.last_value else math.isfinite(self.runs.steps)
+        has_answer = bool(self.runs.hyper) if self.scope.last_value else math.isfinite(self.runs.steps)
         return self.best_experiment(other) if has_answer else None
 
     def best_experiment(self, other: Experiment) -> Experiment:
         """Return the same, also for runs that have only come nearest to the target."""
-        asked, runs, setup = self.asked, self.runs, self.plan.first_step
+        asked, runs, setup = self.asked, self.runs, self.scope.first_step
         changes: dict = {"until": None, **runs.run}
-        if self.plan.last_value:  # nothing is timed, so the runs record the user's own measures
+        if self.scope.last_value:  # nothing is timed, so the runs record the user's own measures
             first = cast(Experiment, setup.experiment)
             changes["measure"] = first.measure if "measure" in first.question.given else None
         else:
             changes["arrival"] = "first"
-        rate = {"gamma": self.plan.rate_at(runs.hyper["gamma"])} if runs.hyper else {}
+        rate = {"gamma": self.scope.rate_at(runs.hyper["gamma"])} if runs.hyper else {}
         tuned = replace(asked, hyper={**runs.hyper, **rate, **asked.hyper}, network=other.network, **changes)
         return as_it_ran(tuned, setup).as_chosen(*{*runs.run, *runs.hyper} - set(asked.hyper))
 
 
-def _tune(question: tuple[Experiment, Plan]) -> TunedRuns:
+def _tune(question: tuple[Experiment, Scope]) -> TunedRuns:
     """Another process needs a function, and ``tune_experiment`` may still be a placeholder."""
     return tune_experiment(*question)

@@ -3,9 +3,9 @@
 import shlex
 from collections.abc import Sequence
 
+from verify_rates._job.experiment.parts import describe_problem
 from verify_rates._job.experiment.record import Experiment
 from verify_rates._job.pricing.run_seconds import with_defaults
-from verify_rates._job.tuning.question.task import describe_problem
 from verify_rates._support.screen import COLUMNS
 from verify_rates.errors import Unsupported
 

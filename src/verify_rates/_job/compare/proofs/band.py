@@ -8,7 +8,7 @@ from verify_rates._job.compare.answer.doubts import warn_of_mean_time, with_note
 from verify_rates._job.compare.answer.old_phrases import facts_of
 from verify_rates._job.compare.answer.result import Basis, Gap, Goal, Outcome, Point, Study
 from verify_rates._job.compare.proofs.forced import ForcedTimes
-from verify_rates._job.compare.proofs.prover import Proved, Prover
+from verify_rates._job.compare.proofs.prover import Proved, Prover, times_other_error
 from verify_rates._job.compare.proofs.stated import StatedBound, find_stated_bound
 from verify_rates._job.compare.proofs.statement import state_bound
 from verify_rates._job.compare.proofs.verdict import Verdict, find_verdict
@@ -19,7 +19,7 @@ from verify_rates._job.pricing.number_formats import format_percent
 from verify_rates._job.pricing.settings import Choice, batches_of, without_batches
 from verify_rates._job.pricing.trace_costs import TraceCosts
 from verify_rates._job.tuning.question.error_measures import describe_error, usual_error
-from verify_rates._job.tuning.question.plan import CONSTANT
+from verify_rates._job.tuning.question.scope import CONSTANT
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import Unsupported
@@ -35,16 +35,16 @@ class Band:
     def __init__(
         self, entrant: Entrant, tuned: Mapping[Link, Choice], title: str = "", *, any_delta: bool = False
     ) -> None:
-        self._plan, self._title = entrant.plan, title or entrant.entry.title
-        self._own_messages, task = entrant.messages, entrant.task
+        self._scope, self._title = entrant.scope, title or entrant.title
+        self._own_messages = entrant.messages
         # Proved steps do not depend on the network.  So the settings are searched at the means of a trace, which is
         # quick, and only the chosen ones are timed along it.
-        if recording := self._plan.network.recording:
-            entrant = replace(entrant, plan=replace(self._plan, network=replace(self._plan.network, recording=None)))
-        claim = entrant.entry.claim_on(task)
+        if recording := self._scope.network.recording:
+            entrant = replace(entrant, scope=replace(self._scope, network=replace(self._scope.network, recording=None)))
+        claim = entrant.claim
         self.stated: StatedBound | None = None
         try:
-            self.stated = find_stated_bound(entrant, [tuned[link] for link in self._plan.axes[0].links])
+            self.stated = find_stated_bound(entrant, [tuned[link] for link in self._scope.axes[0].links])
             entrant, self._origin = self.stated.entrant, claim.id if claim else ""
         except Unsupported as why:
             if claim:
@@ -52,10 +52,12 @@ class Band:
             self._origin = str(why).rstrip(".")
 
         # A theorem has its own error and learning rate, so its time may answer another question.
-        asks_otherwise = (task.error and usual_error(task.problem) == "function_gap") or entrant.given_rate
+        asks_otherwise = (
+            times_other_error(entrant) and usual_error(entrant.problem) == "function_gap"
+        ) or entrant.given_rate
         timed = self.stated if claim or any_delta or not asks_otherwise else None
         self._prover = prover = Prover(entrant, timed, any_delta=any_delta)
-        self._costs = replace(entrant, plan=self._plan).costs_with(prover.complete) if recording else prover.costs
+        self._costs = replace(entrant, scope=self._scope).costs_with(prover.complete) if recording else prover.costs
         self._fault, self._has_untested_seconds = "", False
         try:
             self.bounds = prover.find_fastest(tuned)
@@ -64,7 +66,7 @@ class Band:
         except Refuted as fault:
             self._fault = str(fault).rstrip(".")
             self.bounds = {link: Proved(choice) for link, choice in tuned.items()}
-        self._forced = None if self._plan.is_map or recording else ForcedTimes(prover, self._reaching)
+        self._forced = None if self._scope.is_map or recording else ForcedTimes(prover, self._reaching)
 
     @property
     def _reaching(self) -> dict[Link, Proved]:
@@ -72,7 +74,7 @@ class Band:
 
     def add_verdict(self, study: Study) -> Study:
         """Return the study with the bound's statement, its verdict, and all else that is the same on every network."""
-        stated, prover, plan, facts = self.stated, self._prover, self._plan, facts_of(study)
+        stated, prover, scope, facts = self.stated, self._prover, self._scope, facts_of(study)
         if fault := self._fault:
             origin = "a premise of its bound is false"
             return replace(study, origin=origin, outcome=Outcome.CONTRADICTED, finding=fault, objections=[fault])
@@ -83,7 +85,7 @@ class Band:
                 return replace(study, facts=facts, origin="; ".join(dict.fromkeys([self._origin, prover.why_none])))
 
         tested = (reaching or list(self.bounds.values()))[0]
-        verdict = Verdict(Outcome.UNTESTED, "", {}) if plan.is_map else find_verdict(stated, prover, tested)
+        verdict = Verdict(Outcome.UNTESTED, "", {}) if scope.is_map else find_verdict(stated, prover, tested)
         finding = verdict.sentence.rstrip(".")
         aims = sorted({bound.aim or prover.aim for bound in reaching} or {prover.aim})
         accuracies = {f"{describe_error(*aim[:2])} is {format_percent(aim.share)} of its start" for aim in aims}
@@ -101,10 +103,10 @@ class Band:
             evidence=verdict.evidence,
             objections=[finding] if verdict.outcome is Outcome.CONTRADICTED else [],
         )
-        if stated and not plan.is_map:
+        if stated and not scope.is_map:
             # The order in seconds is stated for the middle network, and only for whole or sparse messages.
-            links, messages = plan.axes[0].links, stated.entrant.messages
-            has_order = (messages is None or messages.is_sparse) and not plan.network.recording
+            links, messages = scope.axes[0].links, stated.entrant.messages
+            has_order = (messages is None or messages.is_sparse) and not scope.network.recording
             network = stated.entrant.costs_with(stated.complete).network(links[len(links) // 2]) if has_order else None
             study = replace(study, statement=state_bound(stated.law, network))
         return with_notes(study, self._list_remarks(), self._warn_of_trace())
@@ -129,11 +131,11 @@ class Band:
         if self._reaching or not any(math.isinf(bound.steps) for bound in self.bounds.values()):
             return math.nan
         if prover.stated:
-            return prover.stated.floor(prover.space_on(self._plan.links[0])) / prover.first_error
+            return prover.stated.floor(prover.space_on(self._scope.links[0])) / prover.first_error
         return min(one.rate.floor for one in prover.tried.values() if one.rate) / prover.first_error
 
     def _warn_of_trace(self) -> Iterator[str]:
-        recording = self._plan.network.recording
+        recording = self._scope.network.recording
         if recording and not recording.is_constant and isinstance(self._costs, TraceCosts):
             limits = [(self._costs.max_simulated_steps(one.choice), one.steps) for one in self._reaching.values()]
             if passed := [limit for limit, steps in limits if limit < steps]:
@@ -143,9 +145,9 @@ class Band:
         """Yield sentences on the bound's constants, and on where it is about something else than the runs."""
         if self._has_untested_seconds:
             yield f"The seconds of a step of {self._title} are not tested against a second count"
-        if self._plan.schedule != CONSTANT:
+        if self._scope.schedule != CONSTANT:
             yield "The worst case has the learning rates of its bound, and not the schedule of the runs"
-        if self._plan.network.recording:
+        if self._scope.network.recording:
             yield "On a trace, the proved steps are timed along it, and the worst case has no lower edge"
         rates = [bound.rate for bound in self._reaching.values() if bound.rate]
         if any(rate.statement.get("expected_smoothness") for rate in rates):
@@ -153,18 +155,18 @@ class Band:
         if rates and self.stated:
             yield FITTED
         if self._prover.stated is None:
-            if rates and (names := list(self._prover.entrant.entry.open_values)):
+            if rates and (names := list(self._prover.entrant.open_values)):
                 yield f"The bound of {self._title} need not have the {join_with_and(names)} of its tuned runs"
         elif differences := self._list_differences(self._prover.stated):
             yield f"The bound of {self._title} is taken with {join_with_and(differences)}, which its runs need not have"
 
     def _list_differences(self, stated: StatedBound) -> list[str]:
         """List the hyper-parameters and the compressor that the law fixes, while the runs may have others."""
-        entrant, entry, law = stated.entrant, stated.entrant.entry, stated.law
-        defaults = entry.method.hyper._field_defaults
+        entrant, law = stated.entrant, stated.law
+        defaults = entrant.method.hyper._field_defaults
         in_runs = defaults | entrant.complete(entrant.mildest)
         in_bound = defaults | stated.complete({"delta": 1, **entrant.mildest})
-        tuned_in_runs = {setting.name for setting in entry.settings if setting.is_tuned} | set(entry.open_values)
+        tuned_in_runs = {setting.name for setting in entrant.settings if setting.is_tuned} | set(entrant.open_values)
         differences = [
             f"{name} = {value}"
             for name, value in {**defaults, **stated.hyper, **law.hyper, **law.numbers}.items()
@@ -195,7 +197,7 @@ class Band:
             return point
         in_seconds = InSeconds(stated.law, prover.costs.network(link, point.batches))
         point = replace(point, regime=in_seconds.regime_at(stated.symbols_at(choice)))
-        if self._plan.rates and not self._plan.is_map and stated.law.has_constants and math.isfinite(bound.gamma):
+        if self._scope.rates and not self._scope.is_map and stated.law.has_constants and math.isfinite(bound.gamma):
             sharper = prover.prove(choice, bound.gamma)
             if sharper.rate and sharper.rate.checked:
                 return replace(point, at_numbers=self._costs.seconds(link, bound.choice, sharper.steps))

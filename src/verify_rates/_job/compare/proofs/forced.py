@@ -4,9 +4,10 @@ import math
 from functools import partial
 
 from verify_rates._job.compare.proofs.prover import Proved, Prover
+from verify_rates._job.compare.proofs.stated import constants_at
 from verify_rates._job.guarantees.forced import constants_within_bounds, forced_steps, narrowest_constants
 from verify_rates._job.pricing.axes import Link
-from verify_rates._job.pricing.settings import DELTA, Choice, batches_of
+from verify_rates._job.pricing.settings import DELTA, Choice
 from verify_rates.errors import Unsupported
 from verify_rates.theory._symbolic.assumptions.record import Key
 
@@ -49,7 +50,7 @@ class ForcedTimes:
         """Return inf if they cannot be computed."""
         if choice not in self._steps:
             prover, entrant = self._prover, self._prover.entrant
-            key = entrant.runner.cache_key("forced", entrant.task, prover.complete(choice), prover.aim, self._unbiased)
+            key = entrant.runner.cache_key("forced", prover.complete(choice), prover.aim, self._unbiased)
             found = entrant.cache.get(key, partial(self._compute, choice))
             if isinstance(found, str):
                 self._refusals[choice], found = found, math.inf
@@ -59,19 +60,19 @@ class ForcedTimes:
     def _compute(self, choice: Choice) -> float | str:
         """Return the steps, or the reason for none.  The compressor is an adversary with the same delta."""
         prover, (measure, take, share) = self._prover, self._prover.aim
-        task, messages, delta = prover.entrant.task, prover.entrant.messages, None
+        entrant, messages, delta = prover.entrant, prover.entrant.messages, None
         if messages:
-            delta = messages.delta_in_bound(task.problem.d, prover.complete(choice).get(DELTA, 1), self._unbiased)
+            delta = messages.delta_in_bound(entrant.problem.d, prover.complete(choice).get(DELTA, 1), self._unbiased)
             if delta is None:
                 return "its compressor is neither contractive nor unbiased"
-        if not (prover.stated or task.convex) and measure == "function_gap":
+        if not (prover.stated or entrant.is_convex) and measure == "function_gap":
             return "the explicit functions are for a strongly convex or a nonconvex class"
         try:
-            setup, batches = prover.setup(choice), batches_of(choice)
+            setup, values = prover.setup(choice), constants_at(entrant, choice)
             if prover.stated and prover.stated.law.claim:
-                constants = constants_within_bounds(task, batches)
+                constants = constants_within_bounds(values, setup)
             else:
-                constants = narrowest_constants(task, batches, setup)
+                constants = narrowest_constants(values, setup)
             return forced_steps(setup, constants, (measure, take), share * prover.first_error, delta, self._unbiased)
         except Unsupported as why:
             return str(why).rstrip(".")
@@ -81,6 +82,6 @@ class ForcedTimes:
         """Whether the bound's class has unbiased compressors, and not contractive ones."""
         if self._prover.stated:
             return self._prover.stated.law.unbiased
-        messages, d = self._prover.entrant.messages, self._prover.entrant.task.problem.d
+        messages, d = self._prover.entrant.messages, self._prover.entrant.problem.d
         # At delta = 1 every sparsifier is the identity, so its class is read at 1/2.
         return messages is not None and "delta" not in messages.at(d, 0.5).constants(d)

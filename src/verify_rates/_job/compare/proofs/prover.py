@@ -13,9 +13,9 @@ from typing import NamedTuple
 
 import numpy as np
 
-from verify_rates._job.compare.proofs.stated import StatedBound
+from verify_rates._job.compare.proofs.stated import StatedBound, constants_at
 from verify_rates._job.experiment.costs import Cost
-from verify_rates._job.experiment.record import Experiment, with_own_values
+from verify_rates._job.experiment.record import Experiment, choose, with_own_values
 from verify_rates._job.experiment.runs import TRIAL_RATE, first_step, setup_of
 from verify_rates._job.guarantees.assumptions import Refuted, class_of
 from verify_rates._job.guarantees.choices import find_bounds
@@ -29,6 +29,7 @@ from verify_rates._job.pricing.costs import Costs
 from verify_rates._job.pricing.settings import BATCHES, DELTA, Choice, Settings, batches_of
 from verify_rates._job.tuning.question.error_measures import usual_error
 from verify_rates._job.tuning.runs.entrant import Entrant
+from verify_rates._job.tuning.runs.runner import Runner
 from verify_rates._job.tuning.runs.search_space import SearchSpace
 from verify_rates._support.progress import shown
 from verify_rates.errors import Unsupported, UsageError, found
@@ -59,6 +60,11 @@ class Proved(NamedTuple):
     values: Settings = Choice({})
 
 
+def times_other_error(entrant: Entrant) -> bool:
+    """Return whether the runs are timed by another error than that of the theorems for their class."""
+    return entrant.question.goal.measure != ("distance" if entrant.is_convex else "grad_norm")
+
+
 class Prover:
     """``stated`` is the theorem or the claim whose time counts, if there is one.
 
@@ -73,36 +79,40 @@ class Prover:
     @cached_property
     def aim(self) -> Aim:
         """That of the stated bound, or else the error of the runs."""
-        task = self.entrant.task
         if self.stated:
             measure, take = self.stated.measure, self.stated.law.take
         elif self._any_delta:
-            measure, take = ("distance", "last") if task.convex else ("grad_norm", "mean")
+            measure, take = ("distance", "last") if self.entrant.is_convex else ("grad_norm", "mean")
         else:
             of_runs = self.entrant.runner.measure_name
-            measure, take = (of_runs, "last") if task.convex else (usual_error(task.problem), "mean_of_steps")
-        return Aim(measure, take, replace(self.entrant.runner, measure=measure).relative_target(task))
+            measure, take = (
+                (of_runs, "last") if self.entrant.is_convex else (usual_error(self.entrant.problem), "mean_of_steps")
+            )
+        return Aim(measure, take, self._runner_for(measure).relative_target())
 
     @cached_property
     def first_error(self) -> float:
-        return replace(self.entrant.runner, measure=self.aim.measure).first_error(self.entrant.task)
+        return self._runner_for(self.aim.measure).first_error()
+
+    def _runner_for(self, measure: str) -> Runner:
+        return replace(self.entrant.runner, question=choose(self.entrant.asked, measure=measure).question)
 
     def complete(self, choice: Settings) -> dict[str, float]:
         """Return the choice with the values that the user and the stated bound fix.  Tuned ones stay open."""
         if self.stated:
             return self.stated.complete(choice)
-        left_open = self.entrant.entry.open_values.keys() & self.entrant.entry.method.hyper._field_defaults.keys()
+        left_open = self.entrant.open_values.keys() & self.entrant.method.hyper._field_defaults.keys()
         return {name: value for name, value in self.entrant.complete(choice).items() if name not in left_open}
 
     def experiment(self, choice: Settings, gamma: float | None = None) -> Experiment:
         """Return the question for ``guarantee``.  Its learning rate is open, unless this call or the user gives one."""
         gamma = gamma or self.entrant.given_rate
-        at_choice = self.entrant.experiment_at(self.entrant.plan.links[0], self.complete(choice), gamma or TRIAL_RATE)
+        at_choice = self.entrant.experiment_at(self.entrant.scope.links[0], self.complete(choice), gamma or TRIAL_RATE)
         return with_own_values(at_choice).replace(gamma=gamma)
 
     def setup(self, choice: Settings, gamma: float | None = None) -> Setup:
         setup = setup_of(first_step(self.experiment(choice, gamma)))
-        return replace(setup, options=setup.options | {"delays": "any"}) if self.entrant.plan.any_delays else setup
+        return replace(setup, options=setup.options | {"delays": "any"}) if self.entrant.scope.any_delays else setup
 
     @cached_property
     def costs(self) -> Costs:
@@ -207,16 +217,21 @@ class Prover:
         return Proved(choice, float(rate.hyper["gamma"]), steps, aim, rate, values)
 
     def _ask(self, choice: Choice, gamma: float | None) -> tuple[Setup, Bounds, float]:
-        task = self.entrant.task
-        if task.allocates:
+        if self.entrant.allocates:
             raise Unsupported("a rate assumes a common minimiser")
-        if not (gamma or self._any_delta or (self.stated and not task.convex)):
+        if not (gamma or self._any_delta or (self.stated and not self.entrant.is_convex)):
             trial = first_step(experiment := self.experiment(choice))
-            effort = Effort.FINE_RATES if self.stated else Effort.ROUND_RATES if task.error else Effort.WHOLE_BOUND
-            return setup_of(trial), find_bounds(experiment, trial, effort=effort), task.target
+            effort = (
+                Effort.FINE_RATES
+                if self.stated
+                else Effort.ROUND_RATES
+                if times_other_error(self.entrant)
+                else Effort.WHOLE_BOUND
+            )
+            return setup_of(trial), find_bounds(experiment, trial, effort=effort), self.entrant.question.goal.target
         # This bound stands beside the stated one, so it has the same error, such as a mean over the rounds' starts.
         setup, (measure, take, share) = self.setup(choice, gamma), self.aim
-        of_run = with_pooled_workers(class_of(setup, noise_may_grow=True, may_be_convex=task.convex), setup)
+        of_run = with_pooled_workers(class_of(setup, noise_may_grow=True, may_be_convex=self.entrant.is_convex), setup)
         form = measure, Take(found("last" if take == "best" else take, map(str, Take), "take"))
         about = of_run if self._any_delta else with_narrower_class(of_run, setup), form
         names = [] if gamma else ["gamma"]
@@ -228,7 +243,7 @@ class Prover:
     def _require_true_letters(self, choice: Choice) -> None:
         """Test what the stated bound takes from the problem, the compressor and the graph."""
         assert self.stated is not None
-        task, setup, constants = self.entrant.task, self.setup(choice), self.stated.constants
+        setup, constants = self.setup(choice), self.stated.constants
         try:
             class_of(setup)  # its spot checks test what a user has declared
         except Refuted:
@@ -236,13 +251,13 @@ class Prover:
         except REFUSALS:
             pass
         of_graph = {"rho": constants["s"] ** 2} if "s" in constants else {}
-        require_true_letters({**task.values_at(batches_of(choice)), **of_graph}, setup, per_worker=True)
+        require_true_letters({**constants_at(self.entrant, choice), **of_graph}, setup, per_worker=True)
 
     def has_tested_seconds(self, link: Link, choice: Choice) -> bool:
         """Hold the seconds and the bits of this choice against a second count.  Refuted if they differ."""
         entrant, share = self.entrant, self.complete(choice).get(DELTA)
         sends_all = entrant.messages and entrant.messages.is_sparse and (share or 1) >= 1
-        timed = entrant.plan.network.with_exchange(encode=0) if sends_all else entrant.plan.network
+        timed = entrant.scope.network.with_exchange(encode=0) if sends_all else entrant.scope.network
         network = timed.arguments(link.latency, link.bandwidth) | {"kept": share}
 
         def cost_after(steps: float) -> Cost:

@@ -14,20 +14,17 @@ from typing import cast
 import numpy as np
 import sympy as sp
 
+from verify_rates._job.guarantees.forced import constants_of
 from verify_rates._job.guarantees.measured.laws import Sizes, law_at, law_for, of_sample
 from verify_rates._job.pricing.costs import Costs
 from verify_rates._job.pricing.messages import CONTRACTIVE, UNBIASED, Messages
 from verify_rates._job.pricing.number_formats import format_condition
-from verify_rates._job.pricing.settings import BATCHES, Choice, Settings, batches_of, without_batches
-from verify_rates._job.tuning.question.entries import Entry
+from verify_rates._job.pricing.settings import BATCHES, Choice, Settings, without_batches
 from verify_rates._job.tuning.question.error_measures import MEASURES, TAKES
-from verify_rates._job.tuning.question.plan import Plan
-from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.search_space import SearchSpace
 from verify_rates._support.progress import shown
 from verify_rates.errors import Unsupported
-from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._operators.measures import size_of
 from verify_rates.solvers._worker_weights import has_weights
 from verify_rates.solvers.topologies import get_topology
@@ -70,7 +67,7 @@ class StatedBound:
 
     def symbols_at(self, choice: Settings) -> dict[str, float]:
         """Return the value of each symbol, such as L, H and sigma2."""
-        hyper, of_problem = self.law.method.hyper, self.entrant.task.values_at(batches_of(choice))
+        hyper, of_problem = self.law.method.hyper, constants_at(self.entrant, choice)
         if "d" in hyper._fields:  # then it is not the dimension
             del of_problem["d"]
         return {**hyper._field_defaults, **self.hyper, **self.constants, **of_problem, **without_batches(choice)}
@@ -146,6 +143,12 @@ class StatedBound:
         return allowed
 
 
+def constants_at(entrant: Entrant, choice: Settings) -> dict[str, float]:
+    """Return the problem's constants if a gradient averages the batches of this choice."""
+    values, divisor = constants_of(entrant.question, is_convex=entrant.is_convex), entrant.runner.noise_divisor(choice)
+    return {name: value / divisor if name == "sigma2" else value for name, value in values.items()}
+
+
 def _list_limits(conditions: Sequence[sp.Rel], name: str) -> list[float]:
     """Return the values at which a condition holds with equality, as 8 for ``H <= 8``."""
     roots = [root for one in conditions for root in sp.solve(one.lhs - one.rhs) if root.is_real]
@@ -161,72 +164,71 @@ def _meets(value: float, conditions: Sequence[sp.Rel]) -> bool:
 
 def find_stated_bound(entrant: Entrant, chosen: Sequence[Settings]) -> StatedBound:
     """``chosen`` has the settings of the tuned runs.  Unsupported says why there is no such bound."""
-    entry, task, plan = entrant.entry, entrant.task, entrant.plan
-    if has_weights(task.problem):
+    if has_weights(entrant.problem):
         raise Unsupported("a theorem for all parameters needs weights=equal")
 
     # A parameter with a list, as in beta=[0, 0.9], has the value that runs have chosen most often.  The `COUNTS` H
     # and tau stay symbols of the formula.
-    hyper = {name: statistics.mode(choice[name] for choice in chosen) for name in entry.lists if name not in COUNTS}
+    hyper = {name: statistics.mode(choice[name] for choice in chosen) for name in entrant.lists if name not in COUNTS}
     # A claim has the say over the defaults, unless the user has fixed them.
-    left_to_claim = entry.method.hyper._field_defaults.keys() - entry.hyper.keys() if entry.claim_on(task) else set()
-    hyper |= {name: value for name, value in entry.fixed.items() if name not in left_to_claim}
+    left_to_claim = entrant.method.hyper._field_defaults.keys() - entrant.hyper.keys() if entrant.claim else set()
+    hyper |= {name: value for name, value in entrant.fixed.items() if name not in left_to_claim}
 
-    formula = _find_formula(entry, hyper, task, plan, entrant.cache)
+    formula = _find_formula(entrant, hyper)
     messages = _choose_compressor(entrant, formula)
-    constants = _compressor_constants(formula, messages, task)
-    constants |= _graph_constants(formula, plan.run_options(entry).get("topology"), task)
-    constants |= _sample_constants(formula, entry, plan)
-    known = {*task.values, *constants, *formula.settings, *entry.method.hyper._fields}
+    constants = _compressor_constants(formula, messages, entrant)
+    constants |= _graph_constants(formula, entrant.run_options.get("topology"), entrant)
+    constants |= _sample_constants(formula, entrant)
+    known = {*constants_at(entrant, {}), *constants, *formula.settings, *entrant.method.hyper._fields}
     if missing := set(formula.letters) - known:
-        raise Unsupported(f"its bound needs {min(missing)}, which has no finite value on {task.problem.name}")
+        raise Unsupported(f"its bound needs {min(missing)}, which has no finite value on {entrant.problem.name}")
     covered = entrant if messages is entrant.messages else replace(entrant, messages=messages)
     return StatedBound(covered, formula, hyper, constants)
 
 
 def _choose_compressor(entrant: Entrant, formula: Law) -> Messages | None:
     """Return the compressor of the runs, unless the user has named none and a claim is about another class."""
-    entry, task, own_compressor = entrant.entry, entrant.task, entrant.messages
-    claim_may_choose = entry.claim_on(task) and entry.compressor is None
-    if own_compressor and claim_may_choose and not _is_covered(formula, own_compressor, task):
-        return Messages.of(UNBIASED if formula.unbiased else CONTRACTIVE, task.problem.d, own_compressor.is_mask)
+    own_compressor = entrant.messages
+    claim_may_choose = entrant.claim and entrant.asked.compressor is None
+    if own_compressor and claim_may_choose and not _is_covered(formula, own_compressor, entrant):
+        return Messages.of(UNBIASED if formula.unbiased else CONTRACTIVE, entrant.problem.d, own_compressor.is_mask)
     return own_compressor
 
 
-def _is_covered(formula: Law, messages: Messages, task: Task) -> bool:
+def _is_covered(formula: Law, messages: Messages, entrant: Entrant) -> bool:
     """Return whether the compressor is in the bound's class.  For a sparsifier, the bound's delta must be k/d."""
     # A sparsifier is tested where it keeps the fewest entries.
-    share = messages.nearest_deltas(task.problem.d, [0.0])[0] if messages.is_sparse else 1.0
-    delta = messages.delta_in_bound(task.problem.d, share, formula.unbiased)
+    share = messages.nearest_deltas(entrant.problem.d, [0.0])[0] if messages.is_sparse else 1.0
+    delta = messages.delta_in_bound(entrant.problem.d, share, formula.unbiased)
     return delta is not None and (math.isclose(delta, share) or not messages.is_sparse)
 
 
-def _compressor_constants(formula: Law, messages: Messages | None, task: Task) -> dict[str, float]:
+def _compressor_constants(formula: Law, messages: Messages | None, entrant: Entrant) -> dict[str, float]:
     """Return the constant of a compressor that is not tuned: its delta, or its absolute error Delta2."""
     if messages is None:
         return {}
     if "delta" not in formula.settings:
-        constants = messages.compressor.constants(task.problem.d)
+        constants = messages.compressor.constants(entrant.problem.d)
         return {"Delta2": constants["Delta2"]} if "Delta2" in constants else {}
-    if not _is_covered(formula, messages, task):
+    if not _is_covered(formula, messages, entrant):
         kind = "an unbiased" if formula.unbiased else "a contractive"
         raise Unsupported(f"its bound needs {kind} compressor, and {messages.description} is none")
-    delta = messages.delta_in_bound(task.problem.d, 1.0, formula.unbiased)
+    delta = messages.delta_in_bound(entrant.problem.d, 1.0, formula.unbiased)
     return {} if messages.is_sparse or delta is None else {"delta": delta}
 
 
-def _sample_constants(formula: Law, entry: Entry, plan: Plan) -> dict[str, int]:
+def _sample_constants(formula: Law, entrant: Entrant) -> dict[str, int]:
     """Return the values of the symbols for the number of workers that a step draws."""
-    if plan.sampled is not None and "sampled" not in formula.letters:
-        raise Unsupported(f"the bound of {entry.label} says nothing about sampled workers")
-    return of_sample(formula.theorem, plan.sampled)
+    if entrant.question.sampled is not None and "sampled" not in formula.letters:
+        raise Unsupported(f"the bound of {entrant.label} says nothing about sampled workers")
+    return of_sample(formula.theorem, entrant.question.sampled)
 
 
-def _graph_constants(formula: Law, topology: object, task: Task) -> dict[str, float]:
+def _graph_constants(formula: Law, topology: object, entrant: Entrant) -> dict[str, float]:
     """Return the constant s: all eigenvalues of the mixing matrix but the largest lie in [-s, s]."""
     if topology is None:
         return {}
-    graph = get_topology(topology, task.problem.n)
+    graph = get_topology(topology, entrant.problem.n)
     if isinstance(graph, Switching) or not np.allclose(graph.W, graph.W.T, rtol=0, atol=ROUNDING):
         raise Unsupported(f"its bound is for one symmetric mixing matrix, which {graph.name} has not")
     if formula.theorem is None:
@@ -235,70 +237,71 @@ def _graph_constants(formula: Law, topology: object, task: Task) -> dict[str, fl
     return {"s": float(np.abs(other_eigenvalues).max(initial=0) + ROUNDING)}
 
 
-def _find_formula(entry: Entry, hyper: Settings, task: Task, plan: Plan, cache: Kept) -> Law:
+def _find_formula(entrant: Entrant, hyper: Settings) -> Law:
     """Return the claim about the method, or its own theorem.  Unsupported says why there is none for all parameters."""
-    if task.allocates:
+    if entrant.allocates:
         raise Unsupported("an allocation seeks no common minimiser, as a theorem assumes")
-    seconds = plan.formula_seconds
+    scope, known = entrant.scope, constants_at(entrant, {})
+    seconds = scope.formula_seconds
     for name, constant in (("L", "L_max"), ("sigma2", "sigma2_sup")):
-        if name not in task.values:
-            raise Unsupported(f"a theorem needs the constant {constant}, which {task.problem.name} does not have")
+        if name not in known:
+            raise Unsupported(f"a theorem needs the constant {constant}, which {entrant.problem.name} does not have")
 
     # A claim or a stored theorem needs no search, so it is asked for with 0 seconds first.
-    kind = "strong" if task.convex else "nonconvex"
-    sizes = Sizes(task.problem.n, plan.sampled, task.problem.d)
+    kind = "strong" if entrant.is_convex else "nonconvex"
+    sizes = Sizes(entrant.problem.n, entrant.question.sampled, entrant.problem.d)
     try:
         formula = law_for(
-            entry.method, kind, hyper, claim=entry.claim_on(task), seconds=0, sizes=sizes, any_delays=plan.any_delays
+            entrant.method, kind, hyper, claim=entrant.claim, seconds=0, sizes=sizes, any_delays=scope.any_delays
         )
     except Unsupported:
-        if entry.claim_on(task) or seconds == 0 or plan.any_delays:
+        if entrant.claim or seconds == 0 or scope.any_delays:
             raise
-        _require_theorem_for_all_counts(entry)
-        formula = _search_theorem(entry, hyper, kind, seconds, sizes, cache)
+        _require_theorem_for_all_counts(entrant)
+        formula = _search_theorem(entrant, hyper, kind, seconds, sizes)
 
     measure = getattr(formula.measure, "__name__", formula.measure)
     # Runs must be able to measure the error: a norm of the gradient (`size_of`), or one with a known first value.
-    if not (size_of(measure) or (measure in MEASURES and MEASURES[measure].first_symbol in task.values)):
+    if not (size_of(measure) or (measure in MEASURES and MEASURES[measure].first_symbol in known)):
         raise Unsupported(f"its bound is on {measure}, and compare measures a distance, a gap or a gradient")
     if formula.take not in TAKES:  # the iterates that it is about, such as the last one or the best one
         raise Unsupported(
-            f"the bound of {entry.label} is on its {formula.take.replace('_', ' ')}, which compare does not follow"
+            f"the bound of {entrant.label} is on its {formula.take.replace('_', ' ')}, which compare does not follow"
         )
     return formula
 
 
-def _require_theorem_for_all_counts(entry: Entry) -> None:
+def _require_theorem_for_all_counts(entrant: Entrant) -> None:
     """Refuse the search if H or tau is tuned, while the step allows a theorem for one value only.
 
     Such a theorem would be no bound for the tuned method, and ``rate`` serves each value.
     """
     # Masks and nonlinear operations, such as a clip, may rule that theorem out.  `require_words` then raises.
     operations = []
-    if "masked" in entry.operations:
+    if "masked" in entrant.operations:
         operations.append(Word.MASKED)
-    if NONLINEAR_WORDS & entry.operations:
+    if NONLINEAR_WORDS & entrant.operations:
         operations.append(Word.OPERATE)
     for name, kind in (("H", RateKind.EVERY_H), ("tau", RateKind.EVERY_TAU)):
-        if name in entry.method.hyper._fields and name not in entry.fixed:
+        if name in entrant.method.hyper._fields and name not in entrant.fixed:
             require_words(kind, operations)
 
 
-def _search_theorem(entry: Entry, hyper: Settings, kind: str, seconds: float | None, sizes: Sizes, cache: Kept) -> Law:
+def _search_theorem(entrant: Entrant, hyper: Settings, kind: str, seconds: float | None, sizes: Sizes) -> Law:
     """Search for a theorem.  Its certificate is cached, and checked when it is read.  A failure caches its reason."""
 
     @shown("compare")  # its best answer so far leaves the bar with it
     def search() -> dict[str, object] | str:
         try:
-            theorem = law_for(entry.method, kind, hyper, seconds=seconds, sizes=sizes).theorem
+            theorem = law_for(entrant.method, kind, hyper, seconds=seconds, sizes=sizes).theorem
         except Unsupported as why:
             return str(why)
         assert theorem and theorem.certificate
         return theorem.certificate
 
-    found = cache.get_in_turn(["theorem", entry.method.name, hyper, kind, seconds, sizes], search)
+    found = entrant.cache.get_in_turn(["theorem", entrant.method.name, hyper, kind, seconds, sizes], search)
     if isinstance(found, str):
         raise Unsupported(found)
-    formula = law_at(leading_theorem(found, method=entry.method), hyper, sizes)
+    formula = law_at(leading_theorem(found, method=entrant.method), hyper, sizes)
     assert formula is not None  # the search has tried the same
     return formula

@@ -61,7 +61,7 @@ def find_verdict(stated: StatedBound | None, prover: Prover, bound: Proved) -> V
             return verdict
     claim = stated.law.claim if stated else None
     with suppress(Unsupported, UsageError):
-        asked = _on_hard_function(prover.experiment(without_batches(bound.choice)), prover.entrant.task.convex)
+        asked = _on_hard_function(prover.experiment(without_batches(bound.choice)), prover.entrant.is_convex)
         checked = guarantee(asked, claim=claim, tune=False, covered_run=False, jobs=1)
         if checked.verdict in OUTCOMES and (checked.claim or not claim):
             sentence = checked._finding.sentence
@@ -91,8 +91,7 @@ def _by_search(stated: StatedBound) -> Verdict:
 
 def search_counterexample(stated: StatedBound) -> list[object]:
     """Search anew, and return the verdict as data."""
-    entry = stated.entrant.entry
-    finding = examine(entry.method, stated.law, stated.hyper, **stated.entrant.plan.worker_options(entry))  # type: ignore[arg-type]
+    finding = examine(stated.entrant.method, stated.law, stated.hyper, **stated.entrant.worker_options)  # type: ignore[arg-type]
     return [str(finding.outcome), finding.sentence, finding.to_data()]
 
 
@@ -102,14 +101,14 @@ def verdict_key(stated: StatedBound) -> str:
     parameters = [sorted(values.items()) for values in (stated.hyper, law.hyper, law.numbers)]
     bound = [getattr(law.measure, "__name__", law.measure), law.take, law.bound, law.limit, law.first]
     bound += sorted(map(str, law.conditions))
-    kinds = [law.has_constants, law.unbiased, entrant.plan.sampled is not None]
+    kinds = [law.has_constants, law.unbiased, entrant.question.sampled is not None]
     claim_parts = [law.claim.id, law.claim.setting, law.claim.domain] if law.claim else []
-    return str([entrant.entry.method.name, *bound, *parameters, *kinds, *claim_parts])
+    return str([entrant.method.name, *bound, *parameters, *kinds, *claim_parts])
 
 
 def has_stored_theorem(stated: StatedBound) -> bool:
     """Return whether the bound is one of the catalogue's theorems, and the method is the catalogue's own."""
-    method, kind = stated.entrant.entry.method, "strong" if stated.entrant.task.convex else "nonconvex"
+    method, kind = stated.entrant.method, "strong" if stated.entrant.is_convex else "nonconvex"
     return method.program.ours and any(stated.law.theorem is stored for stored in stored_theorems(method, kind))
 
 

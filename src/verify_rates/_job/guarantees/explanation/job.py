@@ -6,15 +6,15 @@ from dataclasses import astuple, replace
 from typing import cast
 
 from verify_rates._job.experiment.explained_times import Cause, Explanation, Explanations
-from verify_rates._job.experiment.record import choose, with_own_values
+from verify_rates._job.experiment.record import Experiment, choose, with_own_values
 from verify_rates._job.experiment.runs import first_step, require_as_it_ran, setup_of, store_of_setup
 from verify_rates._job.experiment.times import first_error, share_of
 from verify_rates._job.guarantees.explanation.causes import change_target, estimate_causes, list_changes
 from verify_rates._job.guarantees.explanation.met_constants import measure_constants
 from verify_rates._job.guarantees.explanation.question import Question
 from verify_rates._job.guarantees.findings import Findings, Sweep
-from verify_rates._job.guarantees.forced import forced_steps, narrowest_constants
-from verify_rates._job.guarantees.gathering import plan_tuning
+from verify_rates._job.guarantees.forced import constants_of, forced_steps, narrowest_constants
+from verify_rates._job.guarantees.gathering import scope_of
 from verify_rates._job.guarantees.measured.estimates import RepeatedRun
 from verify_rates._job.guarantees.proofs.sparsifiers import with_narrower_class
 from verify_rates._job.guarantees.run_rate import _views, class_of_run
@@ -24,7 +24,6 @@ from verify_rates._job.race.layout import Layout
 from verify_rates._job.race.position import short_name
 from verify_rates._job.tuning.pending import PendingTuning, Tunings
 from verify_rates._job.tuning.question.error_measures import describe_error
-from verify_rates._job.tuning.question.task import Task
 from verify_rates._support.lists import counted, join_with_and
 from verify_rates._support.progress import shown
 from verify_rates._support.threads import one_thread
@@ -86,9 +85,9 @@ def explain_setting(answer: Findings, in_table: Findings | None = None) -> Expla
 
     measure = ACCURACY if asked.question.goal.is_accuracy else question.measure
     tuning = answer._later.tuning or PendingTuning(
-        Tunings({"": choose(asked, measure=measure)}, {"": plan_tuning(asked)}, Pool(jobs=1)), ""
+        Tunings({"": choose(asked, measure=measure)}, {"": scope_of(asked)}, Pool(jobs=1)), ""
     )
-    if tuning.plan.rate_formula:
+    if tuning.scope.rate_formula:
         raise _refusal("a schedule has no single learning rate to search")
     if not math.isfinite(tuning.runs.steps):
         raise _refusal(f"the runs have no tuned time: {tuning.runs.shortfall or 'they aim at a last value'}")
@@ -120,16 +119,16 @@ def explain_setting(answer: Findings, in_table: Findings | None = None) -> Expla
 
     rows, failed = store_of_setup("explanations", setup).get(key, estimate)
     explanation = Explanation(*rounds, period, *rates, tuple(Cause(*row) for row in rows), ())
-    explanation = _with_forced_time(explanation, question, setup, share)
+    explanation = _with_forced_time(explanation, question, setup, asked)
     return replace(explanation, notes=tuple(_write_notes(explanation, question.hyper, others, failed)))
 
 
-def _with_forced_time(explanation: Explanation, question: Question, setup: Setup, share: float) -> Explanation:
+def _with_forced_time(explanation: Explanation, question: Question, setup: Setup, asked: Experiment) -> Explanation:
     """Add the rounds that the class forces, if the explicit functions cover the class and the step."""
     is_strongly_convex = bool(question.arguments.get("mu"))
     if not (is_strongly_convex or question.arguments["functions"] == "smooth"):
         return explanation
-    task = Task(setup.problem, is_strongly_convex, share, x0=tuple(setup.x0))
+    values = constants_of(replace(asked.question, problem=setup.problem), is_convex=is_strongly_convex)
     form = question.measure, "last" if is_strongly_convex else str(question.take)
     constants = setup.compressor.constants(setup.problem.d) if setup.compressor else {}  # type: ignore[union-attr]
     is_unbiased = "omega" in constants and "delta" not in constants
@@ -137,7 +136,7 @@ def _with_forced_time(explanation: Explanation, question: Question, setup: Setup
 
     def compute() -> float:
         try:
-            return forced_steps(setup, narrowest_constants(task, 1, setup), form, question.target, delta, is_unbiased)
+            return forced_steps(setup, narrowest_constants(values, setup), form, question.target, delta, is_unbiased)
         except Unsupported:
             return math.inf
 

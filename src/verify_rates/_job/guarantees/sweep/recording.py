@@ -214,7 +214,7 @@ def _record_tuned_runs(timing: Timing, meter: Meter, given: Sequence[str]) -> Tu
         cut_at=meter.cost(runs.least_steps if math.isnan(runs.steps) else math.inf),
         predicted=meter.cost(runs.predicted_steps),
         uploads=meter.uploads(runs.steps),
-        schedule=tuning.plan.rate_formula,
+        schedule=tuning.scope.rate_formula,
         seeds=seeds if is_random(setup) else min(seeds, 1),
         were_run=bool(runs.hyper or runs.least_steps),
         has_given_rate=tuning.has_given_rate,

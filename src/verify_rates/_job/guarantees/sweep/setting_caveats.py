@@ -73,9 +73,9 @@ def _find_in_tuning(timing: Timing) -> Iterator[Caveat]:
     if (tuning := timing.answer._later.tuning) is None:
         return
     yield from find_in_tuned_data(tuning)
-    if tuning.plan.rate_formula and tuning.runs.hyper:
-        yield Caveat(Kind.SCHEDULE, f"the tuned runs follow the schedule {tuning.plan.rate_formula}")
-    if tuning.runs.shortfall and tuning.plan.last_value:
+    if tuning.scope.rate_formula and tuning.runs.hyper:
+        yield Caveat(Kind.SCHEDULE, f"the tuned runs follow the schedule {tuning.scope.rate_formula}")
+    if tuning.runs.shortfall and tuning.scope.last_value:
         if not tuning.has_given_rate:
             yield Caveat(Kind.NO_TUNED_TIME, f"nothing is tuned, since {tuning.runs.shortfall}", is_warning=True)
     elif tuning.runs.shortfall:
@@ -83,7 +83,7 @@ def _find_in_tuning(timing: Timing) -> Iterator[Caveat]:
         divergence = describe_divergence(timing.answer.history) if tuning.has_given_rate else ""
         reason = f"at the given learning rate, {divergence}" if divergence else (timing.tuned or tuning.runs).shortfall
         yield Caveat(Kind.NO_TUNED_TIME, f"there is no tuned time, since {reason}", is_warning=True)
-    for name, declared in tuning.plan.first_step.method.tuned.items():
+    for name, declared in tuning.scope.first_step.method.tuned.items():
         value = tuning.runs.hyper.get(name)
         if value and value in (declared.low, declared.high):  # nothing lies below 0
             yield Caveat(Kind.END_OF_RANGE, f"the tuned {name} = {value:g} is at the end of its range")

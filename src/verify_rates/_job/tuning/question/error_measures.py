@@ -9,8 +9,9 @@ from typing import NamedTuple
 
 from verify_rates.solvers._engine.plan import Measure
 from verify_rates.solvers._losses import ACCURACY, WORST_ACCURACY
-from verify_rates.solvers._operators.measures import size_of
+from verify_rates.solvers._operators.measures import State, size_of
 from verify_rates.solvers.oracle import Oracle
+from verify_rates.solvers.words import World, grad, mean, spread, sqnorm
 
 # Which iterates a bound may be about.  "mean" averages the errors at the starts of the rounds, and "mean_of_steps" all.
 TAKES = ("last", "best", "mean", "mean_of_steps", "average_iterate")
@@ -44,6 +45,15 @@ GRADIENT_NORMS = {  # the measures that suit steps of bounded length
     "grad_clipped": "product of the gradient with its clipped copy",
     "grad_clipped_entries": "product of the gradient with its clipped entries",
 }
+
+
+def gradient_spread(s: State, w: World, h: object) -> float:
+    """Return ``mean_i ||g_i - mean g||^2`` for the workers' own gradients.  It is 0 at the best allocation.
+
+    It is written like a method's step: ``s`` is the state, and ``spread`` gives the mean back to every worker.
+    """
+    g = grad(w, s.x)
+    return sqnorm(w, g - spread(w, mean(w, g)))
 
 
 def usual_error(problem: Oracle) -> str:

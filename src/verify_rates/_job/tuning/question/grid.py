@@ -4,7 +4,7 @@ A cell gives each quantity one value.  The latency, the bandwidth and delta belo
 quantity is a hyper-parameter, which the cell fixes in every method that leaves it open.
 
 A map is a table of the seconds to the accuracy, in whose cells all else is tuned.  ``over={"tau": [0, 2, 8], "delta":
-[0.1, 1]}`` asks for one with six cells.  An ``Entry`` is one method with the values that the user has given.
+[0.1, 1]}`` asks for one with six cells.
 """
 
 import itertools
@@ -14,7 +14,8 @@ from typing import cast
 
 from verify_rates._job.pricing.axes import BANDWIDTH, LATENCY, READERS, WHOLE_NETWORKS, Axis, Link, Range, read_values
 from verify_rates._job.pricing.values import as_numbers
-from verify_rates._job.tuning.question.entries import Entry, read_entry
+from verify_rates._job.tuning.question.listed_methods import read_method, with_compressor
+from verify_rates._job.tuning.question.open_question import OpenQuestion
 from verify_rates._support.lists import join_with_and
 from verify_rates.errors import UsageError
 from verify_rates.solvers._hyper.client_optimiser import CLIP, DECAY, MOMENTUM
@@ -58,7 +59,9 @@ def as_axes(links: Sequence[Link]) -> tuple[Axis, ...]:
     return tuple(axes)
 
 
-def read_grid(over: Mapping[str, Sequence[object]], entries: Sequence[Entry], **network_options: Range | None) -> Grid:
+def read_grid(
+    over: Mapping[str, Sequence[object]], entries: Sequence[OpenQuestion], **network_options: Range | None
+) -> Grid:
     """Read the quantities of ``over``.  A range of latencies, bandwidths or deltas beside them is one more."""
     varied = {name: _read_quantity(name, values, entries) for name, values in over.items()}
     fixed = {"latency": read_values("latency", LATENCY)[0], "bandwidth": read_values("bandwidth", BANDWIDTH)[0]}
@@ -76,7 +79,7 @@ def read_grid(over: Mapping[str, Sequence[object]], entries: Sequence[Entry], **
     return Grid(varied, {name: value for name, value in fixed.items() if name not in varied})
 
 
-def _read_quantity(name: str, given: Sequence[object], entries: Sequence[Entry]) -> list[float]:
+def _read_quantity(name: str, given: Sequence[object], entries: Sequence[OpenQuestion]) -> list[float]:
     """Read the values of one quantity: of the network, or a hyper-parameter that some method leaves open."""
     if name in READERS:  # the latency, the bandwidth or delta
         return read_values(name, cast(Range, given))
@@ -91,31 +94,26 @@ def _read_quantity(name: str, given: Sequence[object], entries: Sequence[Entry])
     return sorted({int(value) if value % 1 == 0 else value for value in as_numbers(given, name)})
 
 
-def open_parameters(entry: Entry) -> list[str]:
+def open_parameters(entry: OpenQuestion) -> list[str]:
     """List the hyper-parameters that the user has neither fixed nor listed."""
     names = [name for name in entry.method.hyper._fields if name not in {"gamma", *entry.hyper, *entry.lists}]
     if entry.gamma is None and not (entry.control or entry.claims):
         names.append("lr")
-    return [*names, "buffer"] if entry.is_asynchronous and not entry.buffers else names
+    return [*names, "buffer"] if entry.is_asynchronous and "buffer" not in entry.options else names
 
 
-def _open_of_client(entry: Entry) -> list[str]:
+def _open_of_client(entry: OpenQuestion) -> list[str]:
     """A penalty or Nesterov's switch is varied only where a method has it, as FedProx beside FedAvg does."""
     own = entry.method.hyper._fields
     return [name for name in (MOMENTUM, DECAY, CLIP) if name not in own and not (entry.control or entry.claims)]
 
 
-def fix_at_cell(entry: Entry, cell: Cell, *, of_client: bool = True) -> Entry:
+def fix_at_cell(entry: OpenQuestion, cell: Cell, *, of_client: bool = True) -> OpenQuestion:
     """Fix the method's open hyper-parameters at the cell's values, which are checked here."""
     names = [*open_parameters(entry), *(_open_of_client(entry) if of_client else ())]
     values = {name: cell[name] for name in names if name in cell and name not in READERS}
     if not values:
         return entry
-    checked = read_entry((entry.method, {**entry.hyper, **entry.lists, **values}))
-    return replace(
-        entry,
-        method=checked.method,
-        hyper=checked.hyper,
-        buffers=entry.buffers or checked.buffers,
-        gamma=entry.gamma or checked.gamma,
-    )
+    checked = read_method(entry.asked, (entry.method, {**entry.asked.hyper, **entry.lists, **values}))
+    asked = with_compressor(checked, entry.asked.compressor).asked
+    return replace(entry, asked=asked, options={**checked.options, **entry.options})

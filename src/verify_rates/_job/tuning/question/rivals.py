@@ -6,8 +6,8 @@ map, as freely as its cells.
 
 from collections.abc import Sequence
 
-from verify_rates._job.tuning.question.entries import Entry, read_entry
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.listed_methods import read_method
+from verify_rates._job.tuning.question.open_question import OpenQuestion
 from verify_rates.problems.families.network import Network
 from verify_rates.solvers._tensors import shapes_of
 from verify_rates.solvers.method import _BuiltIn, get_method
@@ -16,12 +16,12 @@ RIVALS = ("sgd_momentum", "local_sgd")
 RIVALS_ON_NEURAL_NETWORKS = (*RIVALS, "adam")
 
 
-def list_rivals(task: Task, mapped: Sequence[Entry]) -> list[Entry]:
+def list_rivals(task: OpenQuestion, mapped: Sequence[OpenQuestion]) -> list[OpenQuestion]:
     """List the rivals on this task, except those that the map is about."""
     if task.allocates:  # they would seek a common minimiser, which is another task
         return []
     is_neural = isinstance(task.problem, Network) or shapes_of(task.problem)
     names = RIVALS_ON_NEURAL_NETWORKS if is_neural else RIVALS
-    rivals = [read_entry(get_method(_BuiltIn(name))) for name in names]
+    rivals = [read_method(task.asked, get_method(_BuiltIn(name))) for name in names]
     labels = {entry.label for entry in mapped}
     return [rival for rival in rivals if rival.label not in labels]

@@ -11,8 +11,8 @@ from functools import partial
 from typing import NamedTuple
 
 from verify_rates._job.pricing.settings import Choice, without_batches
-from verify_rates._job.tuning.question.plan import LINEAR
-from verify_rates._job.tuning.question.task import TargetRun
+from verify_rates._job.tuning.question.open_question import TargetLoss
+from verify_rates._job.tuning.question.scope import LINEAR
 from verify_rates._job.tuning.runs.allowance import Allowance
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.joint_search import JointSearch
@@ -34,46 +34,46 @@ class BestValues(NamedTuple):
     has_learnt: bool
 
 
-def loss_within_budget(entrant: Entrant) -> tuple[float, TargetRun]:
+def loss_within_budget(entrant: Entrant) -> TargetLoss:
     """Return the loss after the budget's steps, and its run: at the given batch, with a tuned peak step size."""
-    assert entrant.plan.budget is not None
+    assert entrant.scope.budget is not None
     runner = replace(entrant.runner, schedule=LINEAR)
     nearest_to_sgd = entrant.complete(entrant.mildest)  # such as H = 1 without compression
     settings = without_batches(nearest_to_sgd)
-    runs = Schedules(runner, entrant.task, settings)
-    steps = runs.round_up(entrant.plan.budget)
-    gamma = _climb(runs, guess_start(runner, entrant.task, settings).gamma, steps)
+    runs = Schedules(runner, settings)
+    steps = runs.round_up(entrant.scope.budget)
+    gamma = _climb(runs, guess_start(runner, settings).gamma, steps)
     # The search may have had luck, so fresh seeds also try a shorter step size.
     loss, gamma = min((runs.mean_final_error(peak, steps, fresh=True), peak) for peak in (gamma, gamma / 2**0.5))
     # Times are reported with many seeds.  On a flat loss, these may need many budgets for what a lucky few reach.
-    affordable = runner.affordable_seeds(entrant.task, settings, STAYS * steps, MEASURING_SECONDS)
-    factor = factor_on_seeds(math.inf, runner.seeds, most=min(affordable, entrant.plan.most_seeds) / runner.seeds)
+    affordable = runner.affordable_seeds(settings, STAYS * steps, MEASURING_SECONDS)
+    factor = factor_on_seeds(math.inf, runner.seeds, most=min(affordable, entrant.most_seeds) / runner.seeds)
     many = replace(runs, runner=replace(runner, seeds=factor * runner.seeds))
-    if loss < (usual := many.mean_final_error(gamma, steps, fresh=True)) < runner.first_error(entrant.task):
+    if loss < (usual := many.mean_final_error(gamma, steps, fresh=True)) < runner.first_error():
         loss = usual
-    if not loss < runner.first_error(entrant.task):
+    if not loss < runner.first_error():
         raise UsageError(
-            f"{entrant.entry.label} does not lower the loss in {steps} steps; "
+            f"{entrant.label} does not lower the loss in {steps} steps; "
             "put another method first, raise the budget, or name the loss."
         )
-    return loss, TargetRun(gamma, steps)
+    return TargetLoss(loss, gamma=gamma, steps=steps)
 
 
 def tune_within_budget(entrant: Entrant, steps: int) -> BestValues:
     """Return the open values and the constant step size with the least loss after exactly so many steps."""
-    task, choice = entrant.task, entrant.mildest | entrant.first_values_at(entrant.mildest)
+    choice = entrant.mildest | entrant.first_values_at(entrant.mildest)
     runner = replace(entrant.runner, allowance=Allowance())  # the user has chosen the steps, and the trials are few
-    runner = runner.fit_to_cost(task, settings := entrant.complete(choice), steps)
-    seeds = max(runner.training_seeds, min(runner.affordable_seeds(task, settings, steps, DEAR_SECONDS), runner.seeds))
-    runs = Schedules(replace(runner, training_seeds=seeds), task, settings)
-    guess = guess_start(runs.runner, task, settings).gamma
+    runner = runner.fit_to_cost(settings := entrant.complete(choice), steps)
+    seeds = max(runner.training_seeds, min(runner.affordable_seeds(settings, steps, DEAR_SECONDS), runner.seeds))
+    runs = Schedules(replace(runner, training_seeds=seeds), settings)
+    guess = guess_start(runs.runner, settings).gamma
     short, middle = (min(steps, runs.round_up(share * steps)) for share in RACE)
     if not (runner.is_dear and (winner := _race(runs, guess, (short, middle, steps)))):
         winner, middle = runs.survey(guess, steps, enough=STALLED)[0], steps
     gamma = runs.tune_gamma(winner, steps) if runner.is_dear else _climb(runs, winner, steps)
     if math.isinf(error := runs.mean_final_error(gamma, steps)):
         raise UsageError(f"the runs diverge at every learning rate down to {gamma:.1g}.")
-    if entrant.entry.open_values:
+    if entrant.open_values:
         search = JointSearch(entrant, choice, steps)
         other, its_gamma = search.lower_last_error(runner, gamma, middle)
         its_runs = replace(runs, settings=entrant.complete(other))

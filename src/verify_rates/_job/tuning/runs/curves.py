@@ -24,15 +24,13 @@ class Curve(NamedTuple):
     Attributes
     ----------
     steps : (K,) the recorded steps.
-    measured : (seeds, K) the measure there, such as the squared distance or the squared gradient.
-    errors : (seeds, K) what the theorem bounds: the measure, or its running mean.
+    errors : (seeds, K) the measure there, such as the squared distance or the squared gradient.
     eps : the error that is to be reached.
     period : steps of a round.
     is_noisy : other seeds would give other errors.
     """
 
     steps: np.ndarray
-    measured: np.ndarray
     errors: np.ndarray
     eps: float
     period: int
@@ -65,18 +63,18 @@ class Curve(NamedTuple):
     def relative_error(self) -> float:
         """The mean error in the last third of the run, as a fraction of the first error."""
         last_third = self.errors[:, -max(1, len(self.steps) // 3) :]
-        return float(last_third.mean() / self.measured[0, 0])
+        return float(last_third.mean() / self.errors[0, 0])
 
     @property
     def diverged(self) -> bool:
         """Whether some seed ends at a huge multiple of the first error."""
-        return bool(self.measured[:, -1].max() >= DIVERGED * self.measured[0, 0])
+        return bool(self.errors[:, -1].max() >= DIVERGED * self.errors[0, 0])
 
     def as_diverged(self) -> Curve:
         """Return the same run, with every error after the first at the height that counts as divergence."""
-        errors = np.full_like(self.errors, DIVERGED * self.measured[0, 0])
-        errors[:, 0] = self.measured[:, 0]
-        return self._replace(measured=errors, errors=errors)
+        errors = np.full_like(self.errors, DIVERGED * self.errors[0, 0])
+        errors[:, 0] = self.errors[:, 0]
+        return self._replace(errors=errors)
 
 
 def resample_seeds(count: int) -> np.ndarray:
@@ -108,17 +106,3 @@ def widening_for(seeds: int) -> float:
 def round_up_to_rounds(steps: float, period: int) -> float:
     """Round the steps up to whole rounds, since a run cannot end before the workers have shared their progress."""
     return steps if math.isinf(steps) else max(1, math.ceil(steps / period)) * period
-
-
-def running_mean(measured: np.ndarray, skipped: int) -> np.ndarray:
-    """Return at each record the mean of all earlier errors, although only every ``skipped``-th one is recorded.
-
-    The others are interpolated linearly.  The mean of the errors from one record up to just before the next is then
-    ``weight * this + (1 - weight) * next``.
-
-    >>> running_mean(np.array([[4.0, 2.0, 0.0]]), 1).tolist()
-    [[4.0, 4.0, 3.0]]
-    """
-    weight = (1 + 1 / skipped) / 2
-    sums = np.cumsum(weight * measured[:, :-1] + (1 - weight) * measured[:, 1:], axis=1)
-    return np.column_stack([measured[:, 0], sums / np.arange(1, measured.shape[1])])

@@ -34,8 +34,7 @@ from verify_rates._job.pricing.costs import Bits
 from verify_rates._job.pricing.settings import BATCHES, DELTA, POWERS_OF_TWO, Choice, Setting, Settings, batches_of
 from verify_rates._job.pricing.trace_costs import TraceCosts, steady_trace
 from verify_rates._job.tuning.question.deco_options import Control
-from verify_rates._job.tuning.question.entries import DELAY
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.open_question import DELAY
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.own_rule import ask_rule
 from verify_rates._job.tuning.runs.runner import ROUNDING, Record, Run, Runner
@@ -70,18 +69,18 @@ class StaticDeco(Entrant):
 
     @property
     def mean_link(self) -> Link:
-        (link,) = self.plan.links
+        (link,) = self.scope.links
         return link
 
     @property
-    def control(self) -> Control:
-        assert self.entry.control is not None
-        return self.entry.control
+    def deco_options(self) -> Control:
+        assert self.control is not None
+        return self.control
 
     @property
     def recording(self) -> Recording:
-        assert self.plan.network.recording is not None
-        return self.plan.network.recording
+        assert self.scope.network.recording is not None
+        return self.scope.network.recording
 
     @cached_property
     def without_rule(self) -> Entrant:
@@ -110,13 +109,13 @@ class StaticDeco(Entrant):
 
     def _policy(self, batches: int) -> Policy:
         rule = self.deco_rule(batches)
-        own = ask_rule(self.control, rule.compute, self._round_delta) if self.control.rule else None
-        return rule.policy(self.control.every, own)
+        own = ask_rule(self.deco_options, rule.compute, self._round_delta) if self.deco_options.rule else None
+        return rule.policy(self.deco_options.every, own)
 
     def _round_delta(self, delta: float) -> float:
         """Round to whole entries, as a fixed delta is."""
         assert self.messages is not None
-        return self.messages.nearest_deltas(self.task.problem.d, [delta])[0]
+        return self.messages.nearest_deltas(self.problem.d, [delta])[0]
 
     @cached_property
     def deco_rule(self) -> Callable[[int], Rule]:
@@ -135,7 +134,7 @@ class StaticDeco(Entrant):
             seconds,
             partial(self._largest_delta_within, deltas),
             deltas[0],
-            self.control.objective,
+            self.deco_options.objective,
             POWERS_OF_TWO[-1],
             self._largest_gathered(deltas),
         )
@@ -155,7 +154,7 @@ class StaticDeco(Entrant):
 
     def _largest_gathered(self, deltas: Sequence[float]) -> float:
         """The largest delta that arrives after one latency.  The direct exchange all-reduces longer messages."""
-        if self.plan.network.collective in (None, UPLOADS) or self.task.problem.n <= 2:
+        if self.scope.network.collective in (None, UPLOADS) or self.problem.n <= 2:
             return 1.0
         return self._largest_delta_within(deltas, self.bits(1.0) * (1 - 2 * ROUNDING))
 
@@ -170,7 +169,7 @@ class StaticDeco(Entrant):
         assert self.messages is not None
         count = DELTAS_PER_OCTAVE * (len(POWERS_OF_TWO) - 1)
         wanted = [2 ** (-index / DELTAS_PER_OCTAVE) for index in range(count + 1)]
-        return self.messages.nearest_deltas(self.task.problem.d, wanted)[::-1]
+        return self.messages.nearest_deltas(self.problem.d, wanted)[::-1]
 
     def _largest_delta_within(self, deltas: Sequence[float], bits: float) -> float:
         """Return the largest of the deltas whose message fits into these bits; 0 if none does."""
@@ -268,38 +267,38 @@ class _AdaptiveRunner(Runner):
 
     entrant: AdaptiveDeco = field(kw_only=True)
 
-    def is_random(self, task: Task, settings: Settings) -> bool:
+    def is_random(self, settings: Settings) -> bool:
         """Return True, since the seeds differ at least in their start in the trace."""
         return True
 
-    def affordable_seeds(self, task: Task, settings: Settings, steps: float, seconds: float) -> int:
+    def affordable_seeds(self, settings: Settings, steps: float, seconds: float) -> int:
         """Return 0, since each seed runs alone, and its course must be timed too."""
         return 0
 
-    def _key_of_run(self, task: Task, run: Run) -> list[object]:
+    def _key_of_run(self, run: Run) -> list[object]:
         entrant = self.entrant
-        network = [repr(entrant.recording), list(entrant.mean_link), repr(entrant.plan.network)]
-        return [*super()._key_of_run(task, run), list(entrant.control), *network]
+        network = [repr(entrant.recording), list(entrant.mean_link), repr(entrant.scope.network)]
+        return [*super()._key_of_run(run), list(entrant.deco_options), *network]
 
-    def _run_seeds(self, task: Task, run: Run, trials: Sequence[int]) -> Record:
+    def _run_seeds(self, run: Run, trials: Sequence[int]) -> Record:
         """Simulate these seeds, each with the delays and the deltas of its course."""
         batches = batches_of(run.settings)
         every_course = self.entrant.courses(batches)
         courses = [every_course[trial % len(every_course)] for trial in trials]
         delays = [course.delays(run.steps) for course in courses]
 
-        problem = task.problem_at(batches)
-        compressor_at = cache(lambda delta: self.compressor(task, {DELTA: delta}))
+        problem = self.problem_at(run.settings)
+        compressor_at = cache(lambda delta: self.compressor({DELTA: delta}))
         plan = make_plan(
             self.method,
             problem,
             {"gamma": run.gammas, DELAY: int(np.max(delays))},
             run.steps,
             compressor=compressor_at(1.0),
-            x0=task.start if task.is_nudged else None,
+            x0=self.question.start if self.question.x0 else None,
             measures=[self.measure],
             every=run.every,
-            sampled=self.entrant.plan.sampled,
+            sampled=self.entrant.question.sampled,
             until=run.until,
         )
 
@@ -346,7 +345,7 @@ class BestInHindsight(Entrant):
             return setting._replace(values=tuple(sorted({*setting.values, *delays})))
         if setting.name == DELTA:
             between = self.messages.nearest_deltas(
-                self.task.problem.d, [FINER_FACTOR * delta for delta in setting.values[1:]]
+                self.problem.d, [FINER_FACTOR * delta for delta in setting.values[1:]]
             )
             return setting._replace(values=tuple(sorted({*setting.values, *between}, reverse=True)))
         return setting

@@ -5,9 +5,11 @@ reject it.  ``errors`` are the mean of a few seeds, recorded at equal distances.
 """
 
 import enum
+from collections.abc import Sequence
 
 import numpy as np
 
+from verify_rates._job.experiment.question import Question
 from verify_rates.solvers._engine.arrival import SETTLED_ABOVE, STAYS, arrival
 
 FAR_ABOVE = 10  # times a reference error; noise does not keep an error so far above its mean
@@ -18,6 +20,7 @@ JITTER = 2  # standard errors that chance explains
 NO_FALL = 1e-6  # of the expected fall
 NEGLIGIBLE = 1e-6  # as a share of another error
 RIPPLES = 4  # that must grow in a row; a chaotic run seldom has so many by chance
+VISIBLE_RISE = 0.01  # of the first loss
 LONG_ENOUGH = 4  # times the steps to the target; in a shorter run, the noise of a few seeds does not average out
 
 
@@ -180,3 +183,16 @@ def is_rising(errors: np.ndarray, eps: float, *, is_noisy: bool) -> bool:
 
 def _medians_of_thirds(errors: np.ndarray) -> list[float]:
     return [float(np.median(third)) for third in np.array_split(errors, 3)]
+
+
+def has_higher_loss(question: Question, models: Sequence[np.ndarray]) -> bool:
+    """Return whether the loss of these models, or of their workers' means, is often visibly above the first.
+
+    A search would push the mean loss just up to any limit, so its standard deviation counts too.
+    """
+    points = [model if model.ndim == 1 else model.mean(axis=0) for model in models]
+    if not np.isfinite(points).all():
+        return True
+    with np.errstate(all="ignore"):
+        losses = np.array([question.problem.value(np.asarray(point, float)) for point in points])
+        return not losses.mean() + losses.std() <= question.first_value + VISIBLE_RISE * abs(question.first_value)

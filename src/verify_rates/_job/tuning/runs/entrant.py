@@ -1,9 +1,8 @@
 """An entrant is one method on one problem.  This file sets up its runs, its costs and its search space.
 
-An ``Entrant`` joins the method as the user has written it (``entry``), the problem with its target (``task``), and
-the networks and all other options (``plan``).  Its ``runner`` counts the steps to the target, and its ``costs`` turn
-steps into seconds.  ``search_space`` has all choices of the tuned settings on one network, such as H and the
-compression ratio delta.
+An ``Entrant`` is an open question within a ``scope``, which has the networks and the limits.  Its ``runner`` counts the
+steps to the target, and its ``costs`` turn steps into seconds.  ``search_space`` has all choices of the tuned settings
+on one network, such as H and the compression ratio delta.  ``experiment_at`` fills a choice into the question.
 
 A ``Link`` is one network.  The seconds of a step on it come from the time line, which simulates when each worker
 computes and sends.
@@ -17,12 +16,13 @@ from typing import Self, cast
 
 from verify_rates._arguments.values import on_a_problem, read_hyper
 from verify_rates._job.experiment.question import FULL_PASS
-from verify_rates._job.experiment.record import RUN_OPTIONS, Experiment
+from verify_rates._job.experiment.record import Experiment, choose
 from verify_rates._job.pricing.axes import Link
 from verify_rates._job.pricing.costs import Costs
 from verify_rates._job.pricing.messages import Messages
+from verify_rates._job.pricing.network import rule_of
 from verify_rates._job.pricing.run_seconds import with_defaults
-from verify_rates._job.pricing.sample_time import time_factor
+from verify_rates._job.pricing.sample_time import time_factor, with_scaled_compute
 from verify_rates._job.pricing.settings import (
     BUFFER,
     DELTA,
@@ -38,9 +38,9 @@ from verify_rates._job.pricing.settings import (
 )
 from verify_rates._job.pricing.trace_costs import TraceCosts
 from verify_rates._job.pricing.workload import batches_of_gradient
-from verify_rates._job.tuning.question.entries import DELAY, ONE_RATE, Entry, choose_compressor, read_entry
-from verify_rates._job.tuning.question.plan import CONSTANT, SEEDS, Plan
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.listed_methods import ONE_RATE, choose_compressor, read_method
+from verify_rates._job.tuning.question.open_question import DELAY, OpenQuestion
+from verify_rates._job.tuning.question.scope import CONSTANT, MIN_SEEDS, Scope
 from verify_rates._job.tuning.runs.allowance import LEAST_STEPS, LONGEST_RUN_SECONDS, LONGEST_RUNS, Allowance
 from verify_rates._job.tuning.runs.runner import MIN_FRESH_SEEDS, SEARCH_SEEDS, Runner
 from verify_rates._job.tuning.runs.schedule_tuner import ScheduleSearch
@@ -49,10 +49,11 @@ from verify_rates._job.tuning.runs.step_size_search import StepSizeSearch
 from verify_rates._job.tuning.runs.table_costs import TableCosts
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import Unsupported, UsageError
-from verify_rates.problems._gradient_accumulation import is_noisy
+from verify_rates.problems._gradient_accumulation import batches_of_full_pass, is_noisy
 from verify_rates.solvers._caching.result_cache import Kept
 from verify_rates.solvers._epochs import has_epochs, has_flags, local_steps
 from verify_rates.solvers._hyper.open_values import first_value, tied_value
+from verify_rates.solvers._losses import as_error
 from verify_rates.solvers._models import method_as_timed
 from verify_rates.solvers._sampling import share_name
 from verify_rates.solvers._step_inspection import has_downlink
@@ -70,33 +71,37 @@ with later():  # it needs NetworkX
     from verify_rates.solvers.topologies import get_topology
 
 SGD = _BuiltIn("gd")
+SEEDS, SEEDS_OF_A_TRAINING = 8, 3
+MOST_SEEDS = 256  # of a reported time
+MOST_SEEDS_ON_A_MAP = 64  # since it has many cells
 NARROW_LINK = Link(latency=0.0, bandwidth=1.0)  # on it, the seconds of a step count its bits
 CHOICES_PER_SETTING = 5  # about so many further ones are tried on one network
 SHORTER = 0.95  # a delta is worth trying if it cuts the bits of a step to this fraction
 
 
 @dataclass(frozen=True)
-class Entrant:
-    """One method on one task.
+class Entrant(OpenQuestion):
+    """One method on one problem.
 
     ``messages`` is its compressor, if it compresses.  ``sgd_cache`` has the runs of SGD, which all methods share.
 
-    Runs that follow a table depend on the network.  They are on ``link``, or else on the plan's first one.
+    Runs that follow a table depend on the network.  They are on ``link``, or else on the scope's first one.
     """
 
-    entry: Entry
-    task: Task
-    plan: Plan
-    cache: Kept
+    scope: Scope = field(default_factory=Scope)
+    cache: Kept = field(default_factory=Kept)
     messages: Messages | None = None
     sgd_cache: Kept = field(default_factory=Kept)
     link: Link | None = None
 
     @classmethod
-    def of(cls, entry: Entry, task: Task, plan: Plan, cache: Kept | None = None) -> Entrant:
-        if task.timed:
-            plan = plan.with_factor(time_factor(task.timed, task.problem, entry.method))
-        return cls(entry, task, plan, cache or Kept(), choose_compressor(entry, task.problem))
+    def of(cls, one: OpenQuestion, scope: Scope, cache: Kept | None = None) -> Entrant:
+        parts = {member.name: getattr(one, member.name) for member in fields(OpenQuestion)}
+        if one.timed and (factor := time_factor(one.timed, one.problem, one.method)) != scope.network.factor:
+            scaled = with_scaled_compute(one.asked.network or {}, factor / scope.network.factor)
+            parts["asked"] = choose(one.asked, network=scaled)
+            scope = replace(scope, network=scope.network.with_factor(factor))
+        return cls(**parts, scope=scope, cache=cache or Kept(), messages=choose_compressor(one))
 
     def __reduce__(self) -> tuple[type[Entrant], tuple[object, ...]]:
         """Pickle the fields alone, so that another process gets none of the cached properties."""
@@ -109,7 +114,7 @@ class Entrant:
 
     def on_link(self, link: Link) -> Entrant:
         """Return the entrant whose runs hold on this network.  Only if they follow a table is it another one."""
-        if not self.follows_table or link == (self.link or self.plan.links[0]):
+        if not self.follows_table or link == (self.link or self.scope.links[0]):
             return self
         if link not in self._by_link:
             self._by_link[link] = replace(self, link=link)
@@ -118,18 +123,18 @@ class Entrant:
     @cached_property
     def rule(self) -> Mapping[str, object]:
         """The options that say who takes part in a round; none if that is everybody."""
-        rule, n = {**self.plan.network.rule, **self.entry.rule}, self.task.problem.n
-        return rule if rule and not read_rule({**rule, "sampled": self.plan.sampled}, n).takes_everybody else {}
+        rule, n = {**self.scope.network.rule, **rule_of(self.options)}, self.problem.n
+        return rule if rule and not read_rule({**rule, "sampled": self.question.sampled}, n).takes_everybody else {}
 
     @property
     def follows_table(self) -> bool:
         """Whether the network decides who takes part."""
-        return self.entry.is_asynchronous or bool(self.rule or self.plan.rounds)
+        return self.is_asynchronous or bool(self.rule or self.scope.rounds)
 
     @property
     def price_follows_run(self) -> bool:
         """Whether only its runs know their cost.  ``costs`` then guides the search, and their clock times them."""
-        return self.has_ledger or has_epochs(self.entry.method)
+        return self.has_ledger or has_epochs(self.method)
 
     @cached_property
     def has_ledger(self) -> bool:
@@ -137,16 +142,18 @@ class Entrant:
 
         Where no ledger can be timed, messages of varying length count as top-k with as many bits on average.
         """
-        entry, plan, problem = self.entry, self.plan, self.task.problem
-        may_fall_silent = with_silence(entry.method, entry.variants[0], (problem.n, problem.d)) is not entry.method
-        if may_fall_silent or any(has_flags(entry.method, hyper) for hyper in entry.variants):
+        scope, problem = self.scope, self.problem
+        may_fall_silent = with_silence(self.method, self.variants[0], (problem.n, problem.d)) is not self.method
+        if may_fall_silent or any(has_flags(self.method, hyper) for hyper in self.variants):
             return True
         is_counted = self.messages and self.messages.is_counted
-        if not is_counted or shapes_of(problem) or has_downlink(entry.method, entry.variants[0]):
+        if not is_counted or shapes_of(problem) or has_downlink(self.method, self.variants[0]):
             return False
-        graph = plan.run_options(entry).get("topology")
-        is_repeatable = plan.schedule == CONSTANT and not (plan.budget or entry.is_asynchronous or entry.adapts)
-        untimed = replace(plan.network, rule=self.rule).without_ledger(problem.n, plan.sampled, lengths_vary=True)
+        graph = self.run_options.get("topology")
+        is_repeatable = scope.schedule == CONSTANT and not (scope.budget or self.is_asynchronous or self.adapts)
+        untimed = replace(scope.network, rule=self.rule).without_ledger(
+            problem.n, self.question.sampled, lengths_vary=True
+        )
         return is_repeatable and not untimed and (graph is None or is_fixed(get_topology(graph, problem.n)))
 
     @cached_property
@@ -155,74 +162,110 @@ class Entrant:
 
     @property
     def is_sgd(self) -> bool:
-        return self.entry.method == get_method(SGD)
+        return self.method == get_method(SGD)
 
     @cached_property
     def sgd(self) -> Entrant:
-        """SGD on the same task."""
-        return Entrant.of(read_entry(SGD), self.task, self.plan, self.sgd_cache)
+        """SGD on the same problem."""
+        return Entrant.of(read_method(self.asked, SGD).on(self), self.scope, self.sgd_cache)
+
+    @cached_property
+    def run_options(self) -> dict[str, object]:
+        """The arguments of the runs that mean something to this method."""
+        options = self.question.engine_options(self.method, self.scope.batches[0])
+        options["dtype"] = getattr(options["dtype"], "__name__", options["dtype"])
+        unused = {"topology"} if "gossip" not in self.operations else set()
+        return {name: value for name, value in options.items() if value is not None and name not in unused}
+
+    @property
+    def worker_options(self) -> dict[str, object]:
+        """Its topology and its sample, where it has them."""
+        return {name: given for name, given in self.run_options.items() if name in ("topology", "sampled")}
+
+    @property
+    def _given_seeds(self) -> int | None:
+        seeds = self.question.seeds
+        return seeds if isinstance(seeds, int | None) else len(seeds)
+
+    @property
+    def seeds(self) -> int:
+        """The fresh runs that confirm a search."""
+        given = self._given_seeds or 0
+        return given if given >= MIN_SEEDS else SEEDS_OF_A_TRAINING if self.scope.budget else SEEDS
+
+    @property
+    def most_seeds(self) -> int:
+        """The most runs that measure a reported time; 0 if the user has given their number."""
+        if self._given_seeds is None:
+            return MOST_SEEDS_ON_A_MAP if self.scope.is_map else MOST_SEEDS
+        return SEEDS if self._given_seeds < MIN_SEEDS else 0
+
+    @cached_property
+    def full_pass(self) -> float:
+        """The batches that stand for one exact pass over all samples; inf unless tuning may choose as many."""
+        counts, full_pass = self.scope.batches, batches_of_full_pass(self.problem)
+        is_on_offer = self.question.accumulate == FULL_PASS or (len(counts) > 1 and full_pass <= max(counts))
+        return full_pass if is_on_offer else math.inf
 
     @cached_property
     def runner(self) -> Runner:
-        """The runner, which measures the task's error at the last iterate."""
-        plan = self.plan
+        scope, goal = self.scope, self.question.goal
+        loss = as_error(goal.measure, goal.target) if goal.is_accuracy else None
         return Runner(
-            self.entry.method,
-            self.task.measure,
-            take="last",
+            self.question,
+            loss=self.loss.value if self.loss else loss,
+            full_pass=self.full_pass,
             messages=self.messages,
-            operations=self.entry.operations,
-            options=plan.run_options(self.entry),
-            seeds=plan.seeds,
-            seed=plan.seed,
+            operations=self.operations,
+            options=self.run_options,
+            seeds=self.seeds,
             cache=self.cache,
-            schedule=plan.schedule,
-            rates_at=plan.rates_at,
-            cores=plan.cores,
+            schedule=scope.schedule,
+            rates_at=scope.rates_at,
+            cores=scope.cores,
             allowance=Allowance(self._allowed_seconds),
-            training_seeds=1 if plan.budget else SEARCH_SEEDS,  # at a constant learning rate, a loss stays noisy
-            fewest_seeds=MIN_FRESH_SEEDS if plan.most_seeds else plan.seeds,  # the user has given their number
+            training_seeds=1 if scope.budget else SEARCH_SEEDS,  # at a constant learning rate, a loss stays noisy
+            fewest_seeds=MIN_FRESH_SEEDS if self.most_seeds else self.seeds,  # the user has given their number
             rounds=self._rounds if self.follows_table else None,
         )
 
     @cached_property
     def expected_choices(self) -> float:
         """About so many get a search of their own."""
-        tuned = sum(setting.is_tuned for setting in self.search_space(self.plan.links[0]).settings)
-        links = 1 if self.follows_table else len(self.plan.links)
+        tuned = sum(setting.is_tuned for setting in self.search_space(self.scope.links[0]).settings)
+        links = 1 if self.follows_table else len(self.scope.links)
         return 1 + CHOICES_PER_SETTING * tuned**2 * math.sqrt(links)
 
     @property
     def _allowed_searches(self) -> float:
         """A comparison is always allowed those of one tuned setting, so that fixing it cuts no run short."""
-        return max(self.expected_choices, 1 + CHOICES_PER_SETTING) if self.plan.axes else 1
+        return max(self.expected_choices, 1 + CHOICES_PER_SETTING) if self.scope.axes else 1
 
     def _allowed_seconds(self) -> float:
         """The allowance grows with all that the user asks for: choices, costly steps, a budget, and many seeds."""
-        price = self.runner.price(self.task, self.complete(self.mildest))
-        longest_run = max(LONGEST_RUN_SECONDS, price.of(max(LEAST_STEPS, self.plan.budget or 0)))
-        return LONGEST_RUNS * longest_run * self._allowed_searches * max(1, self.plan.seeds / SEEDS)
+        price = self.runner.price(self.complete(self.mildest))
+        longest_run = max(LONGEST_RUN_SECONDS, price.of(max(LEAST_STEPS, self.scope.budget or 0)))
+        return LONGEST_RUNS * longest_run * self._allowed_searches * max(1, self.seeds / SEEDS)
 
     def affordable_steps(self, choice: Settings) -> int:
         """Return the steps of the longest run that a search of this choice may make."""
-        price = self.runner.price(self.task, self.complete(choice))
+        price = self.runner.price(self.complete(choice))
         return max(LEAST_STEPS, int(LONGEST_RUN_SECONDS * self._allowed_searches / price.of_a_step))
 
     def _rounds(self, settings: Settings) -> Rounds:
-        rounds, n = self.plan.rounds, self.task.problem.n
+        rounds, n = self.scope.rounds, self.problem.n
         if rounds is None:
             return cast(TableCosts, self.costs).rounds(settings)
         if settings.get(BUFFER) == n > rounds.server.rule.quorum:  # a probe waits for all workers
             rounds = rounds.with_server(rule=read_rule({}, n))
-        return rounds if DELAY in self.entry.fixed else rounds.with_oldest_age()
+        return rounds if DELAY in self.fixed else rounds.with_oldest_age()
 
     @cached_property
     def given_rate(self) -> float | None:
         """The user's learning rate on this problem, if there is one."""
-        entry = self.entry
-        if not isinstance(entry.gamma, str):
-            return entry.gamma
-        given = {"method": entry.method, "problem": self.task.problem, "hyper": {**entry.hyper, "gamma": entry.gamma}}
+        if not isinstance(self.gamma, str):
+            return self.gamma
+        given = {"method": self.method, "problem": self.problem, "hyper": {**self.hyper, "gamma": self.gamma}}
         rate = read_hyper(given, on_a_problem(given))["gamma"]
         if not (isinstance(rate, int | float) and rate > 0):
             raise UsageError(ONE_RATE)
@@ -230,62 +273,60 @@ class Entrant:
 
     def runs_at(self, choice: Settings) -> StepSizeSearch:
         """Return the runs of one choice to the target, which tune and measure its step size."""
-        kind = StepSizeSearch if self.plan.schedule == CONSTANT else ScheduleSearch
-        return kind(self.runner, self.task, self.complete(choice), self.runner.eps(self.task))
+        kind = StepSizeSearch if self.scope.schedule == CONSTANT else ScheduleSearch
+        return kind(self.runner, self.complete(choice), self.runner.eps())
 
     def complete(self, choice: Settings) -> dict[str, float]:
         """Return the choice together with the hyper-parameters that the user and the method have fixed."""
-        tied = {name: self._tied_value(tie, choice) for name, tie in self.entry.derived.items()}
-        if self.plan.sampled and (name := share_name(self.entry.method)) and name not in self.entry.fixed:
-            tied[name] = self.plan.sampled / self.task.problem.n
-        settings = {**self.entry.fixed, **tied, **choice}
-        if has_epochs(self.entry.method):
-            settings |= local_steps(self.entry.method, settings, self.task.problem_at(batches_of(choice)))
+        tied = {name: self._tied_value(tie, choice) for name, tie in self.derived.items()}
+        if self.question.sampled and (name := share_name(self.method)) and name not in self.fixed:
+            tied[name] = self.question.sampled / self.problem.n
+        settings = {**self.fixed, **tied, **choice}
+        if has_epochs(self.method):
+            settings |= local_steps(self.method, settings, self.runner.problem_at(choice))
         return settings
 
     def open_values_at(self, choice: Settings) -> dict[str, float]:
         """Return the open values of a run at this choice.  They are the usual ones, unless the choice has its own."""
-        values = self.entry.method.hyper._field_defaults | self.complete(choice)
-        return {name: values[name] for name in self.entry.open_values}
+        values = self.method.hyper._field_defaults | self.complete(choice)
+        return {name: values[name] for name in self.open_values}
 
     def first_values_at(self, choice: Settings) -> dict[str, float]:
         """Return the open values at which a search begins."""
-        return {name: self._tied_value(first_value(self.entry.method, name), choice) for name in self.entry.open_values}
+        return {name: self._tied_value(first_value(self.method, name), choice) for name in self.open_values}
 
     def _tied_value(self, tie: str | float, choice: Settings) -> float:
         """Compute a hyper-parameter that follows from the sample or the compressor, as DIANA's 1/(1 + omega) does."""
-        n, d = self.task.problem.n, self.task.problem.d
+        n, d = self.problem.n, self.problem.d
         constants = self.messages.at(d, choice.get(DELTA, 1)).constants(d) if self.messages else {}
-        sampled = None if self.rule else self.plan.sampled  # the mean is then over those who arrive
+        sampled = None if self.rule else self.question.sampled  # the mean is then over those who arrive
         return tied_value(tie, constants, sampled_share=choice.get(BUFFER, sampled or n) / n)
 
     def experiment_at(self, link: Link, choice: Settings, gamma: float, **runs: object) -> Experiment:
         """Return the question with these values, as ``simulate``, the proofs and the clock of ``guarantee`` take it."""
-        entry, task, plan, method = self.entry, self.task, self.plan, self.entry.method
-        settings, batches, network = self.complete(choice), batches_of(choice), plan.question.network
-        if plan.axes:
-            network = plan.network.options_on(link, plan.varied, compresses=settings.get(DELTA) != 1) | dict(self.rule)
-        options: dict = {name: value for name, value in plan.run_options(entry).items() if name in RUN_OPTIONS}
-        options |= runs
-        compressor = self.runner.compressor(task, settings)
-        has_text = compressor and not (shapes_of(task.problem) or is_own(compressor))
-        experiment = Experiment(
-            method,
-            task.problem,
-            method.hypers(gamma=gamma, **hyper_parameters(settings))._asdict(),
+        scope, method = self.scope, self.method
+        settings, batches, network = self.complete(choice), batches_of(choice), self.asked.network
+        if scope.axes:
+            network = scope.network.options_on(link, scope.varied, compresses=settings.get(DELTA) != 1) | dict(
+                self.rule
+            )
+        compressor = self.runner.compressor(settings)
+        has_text = compressor and not (shapes_of(self.problem) or is_own(compressor))
+        runs_alone: dict = {"seeds": None, "seed": 0, **runs}
+        experiment = replace(
+            self.asked,
+            hyper=method.hypers(gamma=gamma, **hyper_parameters(settings))._asdict(),
             compressor=str(compressor) if has_text else compressor,
-            accumulate=FULL_PASS if batches >= task.full_pass else batches,
-            x0=task.start if task.is_nudged or task.x0 else None,
-            network=None if network is None else with_defaults(network, task.problem),
-            measure=task.measure,
-            target=task.target,
+            topology=self.asked.topology if "topology" in self.run_options else None,
+            accumulate=FULL_PASS if batches >= self.full_pass else batches,
+            network=None if network is None else with_defaults(network, self.problem),
             arrival="first",
-            **options,
+            **runs_alone,
         )
         chosen = {"seeds", "seed", "steps", "every", *(method.hyper._field_defaults.keys() - settings.keys())}
-        chosen |= {name for name, given in (("gamma", entry.gamma), ("x0", task.x0)) if not given}
-        chosen |= {"accumulate"} if len(plan.batches) > 1 else set()
-        if (self.rule or plan.rounds) and (name := share_name(method)):  # the table gives it
+        chosen |= {"gamma", "x0"} - self.question.given
+        chosen |= {"accumulate"} if len(scope.batches) > 1 else set()
+        if (self.rule or scope.rounds) and (name := share_name(method)):  # the table gives it
             chosen.add(name)
         return experiment.as_chosen(*chosen)
 
@@ -302,77 +343,77 @@ class Entrant:
             self.method_as_run,
             self._network,
             self.complete,
-            times=self.plan.network.times(self.task.problem.n, self.full_gradient_batches),
+            times=self.scope.network.times(self.problem.n, self.full_gradient_batches),
             rule=self.rule,
-            link=self.link or self.plan.links[0],
-            has_tau=DELAY in {*self.entry.fixed, *self.entry.lists},
-            reweights=self.entry.reweights,
+            link=self.link or self.scope.links[0],
+            has_tau=DELAY in {*self.fixed, *self.lists},
+            reweights="reweight" in self.options,
         )
 
     def costs_with(self, complete: Callable[[Choice], Settings]) -> Costs:
         """Return a cost model in which ``complete`` adds the other hyper-parameters to a choice."""
-        if self.plan.network.recording:  # a bandwidth trace
-            return TraceCosts(self.method_as_run, self._network, complete, self.plan.network.recording)
+        if self.scope.network.recording:  # a bandwidth trace
+            return TraceCosts(self.method_as_run, self._network, complete, self.scope.network.recording)
         return Costs(self.method_as_run, self._network, complete)
 
     @cached_property
     def method_as_run(self) -> Method:
         """The method, with the shapes of the matrices on which it acts in the runs.  No flag saves a cost."""
-        method = method_as_timed(self.task.problem, self.entry.method, self.entry.variants[0])
-        return at_full_cost(method, self.entry.variants[0])
+        method = method_as_timed(self.problem, self.method, self.variants[0])
+        return at_full_cost(method, self.variants[0])
 
     @property
     def acts_on_tensors(self) -> bool:
         """Whether the method treats each layer of the model by itself."""
-        return bool(shapes_of(self.task.problem) and self.method_as_run.shapes)
+        return bool(shapes_of(self.problem) and self.method_as_run.shapes)
 
     @cached_property
     def full_gradient_batches(self) -> float:
         """The cost of one gradient, in batches.  It is 1, unless the method takes only full gradients."""
-        return batches_of_gradient(self.task.problem, self.entry.operations)
+        return batches_of_gradient(self.problem, self.operations)
 
     @cached_property
     def _network(self) -> StepPricer:
-        """The first network of the plan, with this method's workers, batches and messages."""
-        plan, link = self.plan, self.plan.links[0]
-        given = plan.network.arguments(link.latency, link.bandwidth) | plan.worker_options(self.entry)
-        network = plan.network.prices(given | {"n": self.task.problem.n}, self.full_gradient_batches)
+        """The first network of the scope, with this method's workers, batches and messages."""
+        scope, link = self.scope, self.scope.links[0]
+        given = scope.network.arguments(link.latency, link.bandwidth) | self.worker_options
+        network = scope.network.prices(given | {"n": self.problem.n}, self.full_gradient_batches)
         return network.with_messages(self.messages.for_time_line) if self.messages else network
 
     # --- its choices ---
 
     def search_space(self, link: Link) -> SearchSpace:
         """Return all choices that runs have on this network."""
-        settings = self.entry.settings
+        settings = self.settings
         if self.messages and self.messages.is_sparse:
             if link.delta is None and not self.messages.listed:  # the user has left it to the tuning
                 sparsity = self._useful_deltas
             else:
-                sparsity = delta_setting(self.messages.nearest_deltas(self.task.problem.d, [link.delta or 1]))
+                sparsity = delta_setting(self.messages.nearest_deltas(self.problem.d, [link.delta or 1]))
             settings = (sparsity, *settings)
-        if is_noisy(self.task.problem) and NOISY_GRADIENTS & self.entry.operations:
-            counts = self.plan.batches[:1] if self.entry.has_own_batch else self.plan.batches
-            settings = (*settings, batches_setting(counts, self.task.full_pass))
-        if self.entry.is_asynchronous:
+        if is_noisy(self.problem) and NOISY_GRADIENTS & self.operations:
+            counts = self.scope.batches[:1] if self.has_own_batch else self.scope.batches
+            settings = (*settings, batches_setting(counts, self.full_pass))
+        if self.is_asynchronous:
             settings = (*settings, self.buffers)
-        return SearchSpace(settings, self.on_link(link).costs if self.plan.axes else StepCounts(), link)
+        return SearchSpace(settings, self.on_link(link).costs if self.scope.axes else StepCounts(), link)
 
     @cached_property
     def buffers(self) -> Setting:
-        """The buffer sizes of an asynchronous method: its own, or else the plan's sample, or else the usual range."""
-        n, given = self.task.problem.n, self.entry.buffers
-        if self.plan.rounds:
-            given = (self.plan.rounds.server.rule.quorum,)
-        elif not given and (self.plan.sampled or "quorum" in self.rule):
-            given = (read_rule({**self.rule, "sampled": self.plan.sampled}, n).quorum,)
+        """The buffer sizes of an asynchronous method: its own, or else the sample, or else the usual range."""
+        n, given = self.problem.n, self.listed("buffer")
+        if self.scope.rounds:
+            given = (self.scope.rounds.server.rule.quorum,)
+        elif not given and (self.question.sampled or "quorum" in self.rule):
+            given = (read_rule({**self.rule, "sampled": self.question.sampled}, n).quorum,)
         if max(given, default=n) > n:
-            raise UsageError(f"the buffer of {self.entry.method.name} holds at most {n} updates, one of each worker.")
+            raise UsageError(f"the buffer of {self.method.name} holds at most {n} updates, one of each worker.")
         return buffer_setting(n, given)
 
     @cached_property
     def mildest(self) -> Choice:
         """The choice nearest to plain SGD."""
-        return self.search_space(self.plan.links[0]).mildest
+        return self.search_space(self.scope.links[0]).mildest
 
     @cached_property
     def _useful_deltas(self) -> Setting:
@@ -381,15 +422,15 @@ class Entrant:
         A sparse message also carries indices, so a large delta is as long as the whole vector.
         """
         assert self.messages is not None
-        largest, *smaller = self.messages.nearest_deltas(self.task.problem.d, [1 / count for count in POWERS_OF_TWO])
-        if not (smaller and self.plan.axes):
+        largest, *smaller = self.messages.nearest_deltas(self.problem.d, [1 / count for count in POWERS_OF_TWO])
+        if not (smaller and self.scope.axes):
             return delta_setting([largest])
-        settings = [delta_setting([largest]), *self.entry.settings]
-        if self.entry.is_asynchronous:
-            settings.append(buffer_setting(self.task.problem.n))
+        settings = [delta_setting([largest]), *self.settings]
+        if self.is_asynchronous:
+            settings.append(buffer_setting(self.problem.n))
         # No deadline would be met on that link.
-        plan = replace(self.plan, network=replace(self.plan.network, rule={}))
-        without_rule = replace(self, entry=replace(self.entry, rule={}), plan=plan)
+        scope = replace(self.scope, network=replace(self.scope.network, rule={}))
+        without_rule = replace(self, options={"reweight": "true"} if "reweight" in self.options else {}, scope=scope)
         space = SearchSpace(tuple(settings), (without_rule if self.rule else self).costs, NARROW_LINK)
         limit = SHORTER * space.seconds_per_step(space.mildest)
         useful = [delta for delta in smaller if space.seconds_per_step(space.mildest | {DELTA: delta}) < limit]

@@ -14,7 +14,7 @@ from functools import partial
 import numpy as np
 
 from verify_rates._job.pricing.settings import Choice
-from verify_rates._job.tuning.question.plan import CONSTANT
+from verify_rates._job.tuning.question.scope import CONSTANT
 from verify_rates._job.tuning.runs.coordinates import Points
 from verify_rates._job.tuning.runs.divergence import LONG_ENOUGH
 from verify_rates._job.tuning.runs.entrant import Entrant
@@ -67,10 +67,10 @@ class JointSearch:
         self._choice = choice
         self._max_steps = max_steps
         self._runner = replace(entrant.runner, search_seeds=SEEDS, search_records=FEWEST_RECORDS)
-        self._eps = entrant.runner.eps(entrant.task)
-        self._target = entrant.runner.relative_target(entrant.task)
+        self._eps = entrant.runner.eps()
+        self._target = entrant.runner.relative_target()
 
-        self._points = Points(choice, entrant.entry.open_values)
+        self._points = Points(choice, entrant.open_values)
         self._highest = self._points.highest  # lower, once the edge of the shares is known
 
         self._horizon = math.inf
@@ -84,7 +84,7 @@ class JointSearch:
 
     def search(self, start: Start) -> Found:
         """Return the fastest values, or else those that come nearest to the target."""
-        if self._entrant.plan.schedule != CONSTANT:
+        if self._entrant.scope.schedule != CONSTANT:
             return self._search_with_schedule(start)
 
         point = self._points.of(start.gamma, self._choice)
@@ -144,8 +144,8 @@ class JointSearch:
     def _count_seeds(self, horizon: float) -> int:
         """Return the seeds of a trial.  It gets no more than those that the user has asked to measure the result."""
         entrant = self._entrant
-        affordable = self._runner.affordable_seeds(entrant.task, entrant.complete(self._choice), horizon, TRIAL_SECONDS)
-        return max(SEEDS, min(affordable, MOST_SEEDS, entrant.plan.most_seeds or entrant.plan.seeds))
+        affordable = self._runner.affordable_seeds(entrant.complete(self._choice), horizon, TRIAL_SECONDS)
+        return max(SEEDS, min(affordable, MOST_SEEDS, entrant.most_seeds or entrant.seeds))
 
     def _search_learning_rate(self, point: np.ndarray, start: Start) -> Found:
         """Go on with longer runs at the best values so far.  These mean nothing if no run has lowered the error."""
@@ -159,7 +159,7 @@ class JointSearch:
     def _search_with_schedule(self, start: Start) -> Found:
         """Lower the last error of a schedule of this length, and then find the shortest one at these values."""
         entrant = self._entrant
-        runs = Schedules(entrant.runner, entrant.task, entrant.complete(self._choice))
+        runs = Schedules(entrant.runner, entrant.complete(self._choice))
         choice, gamma = self.lower_last_error(entrant.runner, start.gamma, runs.round_up(start.steps))
         return Found(choice, entrant.runs_at(choice).search(Start(gamma, start.steps, is_close=True), self._max_steps))
 
@@ -168,9 +168,7 @@ class JointSearch:
     def _begin(self, point: np.ndarray, horizon: float) -> np.ndarray:
         """Start afresh with runs of this length: make them stable, tune the learning rate alone, and then all."""
         self._horizon = horizon
-        self._runner = self._runner.fit_to_cost(
-            self._entrant.task, self._entrant.complete(self._choice), STAYS * horizon
-        )
+        self._runner = self._runner.fit_to_cost(self._entrant.complete(self._choice), STAYS * horizon)
         self._scores.clear()
         halving = self._points.along_length + self._points.along_shares
         safer = (point - count * halving for count in range(MAX_HALVINGS))
@@ -241,7 +239,7 @@ class JointSearch:
             return self._target * (self._score(point + move * along) / self._horizon - 1)
 
         again, self._has_surveyed = self._has_surveyed and self._runner.is_dear, True
-        move = tune_coarsely(self._entrant.task, partial(self._is_better, point, along), error_of_miss, again=again)
+        move = tune_coarsely(self._entrant.question, partial(self._is_better, point, along), error_of_miss, again=again)
         return self._clipped(point + move * along)
 
     def _trade_rates(self, point: np.ndarray) -> np.ndarray:
@@ -336,7 +334,7 @@ class JointSearch:
 
     @property
     def _is_cheap(self) -> bool:
-        return self._fewest_steps <= CHEAP_RUN and not self._entrant.task.has_costly_errors
+        return self._fewest_steps <= CHEAP_RUN and not self._entrant.question.has_costly_errors
 
     def _score(self, point: np.ndarray) -> float:
         """Return the number that is minimised; inf if the runs diverge, or if no work is left."""
@@ -362,12 +360,12 @@ class JointSearch:
     def _run(self, runner: Runner, point: np.ndarray | Point, horizon: float) -> Convergence:
         choice, gamma = self._points.read(point)
         settings = self._entrant.complete(choice)
-        return runner.run_to_accuracy(self._entrant.task, settings, gamma, self._eps, horizon, fresh=False)
+        return runner.run_to_accuracy(settings, gamma, self._eps, horizon, fresh=False)
 
     def _try_to_end(self, point: Point) -> float:
         """Score a run by its last error."""
         choice, gamma = self._points.read(point)
-        runs = Schedules(self._runner, self._entrant.task, self._entrant.complete(choice))
+        runs = Schedules(self._runner, self._entrant.complete(choice))
         return runs.mean_final_error(gamma, int(self._horizon))
 
     def _score_of_miss(self, relative_error: float) -> float:
@@ -380,7 +378,7 @@ class JointSearch:
             return False
         choice, gamma = self._points.read(point)
         settings, steps = self._entrant.complete(choice), self._arrivals[point].steps
-        if not self._runner.diverges_later(self._entrant.task, settings, gamma, self._eps, steps):
+        if not self._runner.diverges_later(settings, gamma, self._eps, steps):
             return False
         del self._arrivals[point]
         self._scores[point] = math.inf

@@ -16,7 +16,6 @@ import numpy as np
 
 from verify_rates._job.pricing.messages import Messages
 from verify_rates._job.pricing.settings import BATCHES, BUFFER, DELTA, Choice, Settings, hyper_parameters
-from verify_rates._job.tuning.question.task import Task
 from verify_rates._job.tuning.runs.entrant import SGD, Entrant
 from verify_rates._job.tuning.runs.runner import FEW_STEPS, ROUNDING, Runner
 from verify_rates.errors import Unsupported, UsageError
@@ -62,20 +61,19 @@ class _Impulse:
 
 def has_momentum(entrant: Entrant, choice: Choice) -> bool:
     """Return whether one gradient still moves the model long after it has reached every worker."""
-    runner = _uncompressed_runner(entrant)
+    runner = _uncompressed_runner(entrant, _impulse(entrant))
     # Without local steps and delay, the probe is short.  These have `when_off`, and `mildest` has H = 1 and tau = 0.
-    shortest = {setting.name: entrant.mildest[setting.name] for setting in entrant.entry.settings if setting.when_off}
+    shortest = {setting.name: entrant.mildest[setting.name] for setting in entrant.settings if setting.when_off}
     settings = _probe_settings(entrant, choice | shortest | _full_buffer(entrant))
     # All workers take part, since the old gradient of one that is not drawn would look like momentum.
-    if "sample" in entrant.entry.operations and "p" in runner.method.hyper._fields:
+    if "sample" in entrant.operations and "p" in runner.method.hyper._fields:
         options = {name: value for name, value in runner.options.items() if name != "sampled"}
         runner, settings = (
-            replace(runner, options=options, rounds=runner.rounds if entrant.entry.is_asynchronous else None),
+            replace(runner, options=options, rounds=runner.rounds if entrant.is_asynchronous else None),
             {**settings, "p": 1.0},
         )
-    task = _impulse_task(entrant)
     try:
-        early, late = (runner.displacement(task, settings, GAMMA, lags * runner.lag(settings)).mean() for lags in LAGS)
+        early, late = (runner.displacement(settings, GAMMA, lags * runner.lag(settings)).mean() for lags in LAGS)
     except Unsupported, UsageError, AttributeError:  # the step asks for more than gradients
         return False
     return bool(early and late / early > 1 + ROUNDING)
@@ -88,15 +86,15 @@ def is_plain_sgd(entrant: Entrant, choice: Choice) -> bool:
 
 def keeps_models_apart(entrant: Entrant, choice: Choice) -> bool:
     """Return whether workers with different data still have different models at the end of a round."""
-    runner, settings = _uncompressed_runner(entrant), _probe_settings(entrant, choice)
-    gossips = "gossip" in entrant.entry.operations
+    settings = _probe_settings(entrant, choice)
+    gossips = "gossip" in entrant.operations
     try:
-        problem = get_problem("quadratic", n=entrant.task.problem.n, d=DIMENSION, zeta2_star=1.0)
-        task = Task(problem, convex=True, target=1.0)
-        models = runner.displacement(task, settings, GAMMA, 2 * runner.steps_per_round(settings))
+        problem = get_problem("quadratic", n=entrant.problem.n, d=DIMENSION, zeta2_star=1.0)
+        runner = _uncompressed_runner(entrant, problem)
+        models = runner.displacement(settings, GAMMA, 2 * runner.steps_per_round(settings))
     except Unsupported, UsageError, AttributeError:  # there is one worker, or the step needs its own problem
         return gossips
-    return (gossips and entrant.entry.compresses) or not np.allclose(models, models[0], equal_nan=True)
+    return (gossips and entrant.compresses) or not np.allclose(models, models[0], equal_nan=True)
 
 
 def name_simpler_method(entrant: Entrant, choice: Choice) -> str:
@@ -105,9 +103,9 @@ def name_simpler_method(entrant: Entrant, choice: Choice) -> str:
         return "plain SGD"
     if entrant.runner.lag(settings := _probe_settings(entrant, choice)) > 1:
         return ""
-    runner, task = _uncompressed_runner(entrant), _impulse_task(entrant)
+    runner = _uncompressed_runner(entrant, _impulse(entrant))
     try:
-        positions = [runner.displacement(task, settings, GAMMA, steps).mean() for steps in (1, 2, 3)]
+        positions = [runner.displacement(settings, GAMMA, steps).mean() for steps in (1, 2, 3)]
     except Unsupported, UsageError, AttributeError:  # the step asks for more than gradients
         return ""
     first, second, third = -np.diff([0, *positions]) / GAMMA
@@ -122,8 +120,8 @@ def name_simpler_method(entrant: Entrant, choice: Choice) -> str:
     return ""
 
 
-def _impulse_task(entrant: Entrant) -> Task:
-    return Task(cast(Oracle, _Impulse(entrant.task.problem.n)), convex=False, target=1.0)
+def _impulse(entrant: Entrant) -> Oracle:
+    return cast(Oracle, _Impulse(entrant.problem.n))
 
 
 def _takes_steps_of(reference: _Reference, entrant: Entrant, choice: Choice) -> bool:
@@ -131,16 +129,16 @@ def _takes_steps_of(reference: _Reference, entrant: Entrant, choice: Choice) -> 
     compresses = entrant.messages and not (entrant.messages.is_sparse and choice[DELTA] == 1)
     settings = _probe_settings(entrant, choice)
     # The lag counts the steps until a gradient has reached every worker.
-    has_own_table = entrant.follows_table and not entrant.entry.is_asynchronous
+    has_own_table = entrant.follows_table and not entrant.is_asynchronous
     if compresses or has_own_table or entrant.runner.lag(settings) > 1 or entrant.full_gradient_batches > 1:
         return False
-    method = entrant.entry.method
+    method = entrant.method
     clock = clock_of(method.program, method.hyper(**hyper_parameters(settings), gamma=GAMMA))
     # The clock tells how the step depends on the time t.  Its `turns` are changes of phase, such as the end of a
     # warm-up, and the probe must pass them all by two whole periods.  If it `drifts`, as with gamma/(t + 1), no finite
     # probe covers all times.
     steps = STEPS + max(clock.turns, default=0) + 2 * clock.period
-    if clock.drifts or steps > FEW_STEPS or entrant.entry.tosses_coins:
+    if clock.drifts or steps > FEW_STEPS or entrant.tosses_coins:
         return False
     return all(_moves_like(reference, entrant, settings, steps, L) for L in EXTREME_LS)
 
@@ -152,28 +150,27 @@ def _probe_settings(entrant: Entrant, choice: Choice) -> Settings:
 
 def _full_buffer(entrant: Entrant) -> Settings:
     """Make an asynchronous method wait for all workers.  The first gradient of a slow one would look like momentum."""
-    return {BUFFER: entrant.task.problem.n} if entrant.entry.is_asynchronous else {}
+    return {BUFFER: entrant.problem.n} if entrant.is_asynchronous else {}
 
 
 def _moves_like(reference: _Reference, entrant: Entrant, settings: Settings, steps: int, L: float) -> bool:
     """Return whether the method and the reference end at the same point on a quadratic with this L."""
-    n = entrant.task.problem.n
+    n = entrant.problem.n
     zeta2 = L**2 if n > 1 else 0.0
-    sigma2 = L**2 if is_noisy(entrant.task.problem) else 0.0
+    sigma2 = L**2 if is_noisy(entrant.problem) else 0.0
     # With a common Hessian, workers that gossip could follow SGD although they would not on the user's problem.
     constants = {"L": L, "mu": MU_OVER_L * L, "zeta2_star": zeta2, "sigma2": sigma2}
     problem = get_problem("quadratic", n=n, d=DIMENSION, common=False, **constants)
-    task = Task(problem, convex=True, target=1.0)
-    runner = Runner(get_method(reference.name), "distance", "last", seed=entrant.plan.seed)
-    expected = runner.displacement(task, reference.settings, reference.scale * GAMMA / L, steps, away=FAR_AWAY)
+    runner = Runner(replace(entrant.question, method=get_method(reference.name))).on(problem)
+    expected = runner.displacement(reference.settings, reference.scale * GAMMA / L, steps, away=FAR_AWAY)
     try:
-        actual = _uncompressed_runner(entrant).displacement(task, settings, GAMMA / L, steps, away=FAR_AWAY)
+        actual = _uncompressed_runner(entrant, problem).displacement(settings, GAMMA / L, steps, away=FAR_AWAY)
     except Unsupported, UsageError:
         return False
     return np.allclose(actual, expected, rtol=ROUNDING, atol=0)
 
 
-def _uncompressed_runner(entrant: Entrant) -> Runner:
-    runner = entrant.runner
+def _uncompressed_runner(entrant: Entrant, problem: Oracle) -> Runner:
+    runner = entrant.runner.on(problem)
     messages = runner.messages and Messages.of("identity", DIMENSION)
     return replace(runner, messages=messages, options={**runner.options, "engine": "numpy"})

@@ -12,8 +12,7 @@ from typing import cast
 
 import numpy as np
 
-from verify_rates._job.pricing.settings import Settings, batches_of
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.pricing.settings import Settings
 from verify_rates._job.tuning.runs.curves import Curve
 from verify_rates._job.tuning.runs.runner import DECIMALS, MAX_STEPS, Convergence, Record, Run, Runner
 from verify_rates.solvers._engine.arrival import STAYS
@@ -34,10 +33,10 @@ RECORDS_AT_ONCE = 3  # one pass over the test samples measures them together
 MOST_ENTRIES = 2**22  # of a state; a race holds about a dozen
 
 
-def _plan_of(runner: Runner, task: Task, run: Run) -> Plan:
-    hyper, options = runner._arguments_of(task, run)
+def _plan_of(runner: Runner, run: Run) -> Plan:
+    hyper, options = runner._arguments_of(run)
     engine, dtype = options.pop("engine", "numba"), options.pop("dtype", None)
-    problem = task.problem_at(batches_of(run.settings))
+    problem = runner.problem_at(run.settings)
     plan = within_its_steps(make_plan)(runner.method, problem, hyper, steps=run.steps, every=run.every, **options)
     with rough_errors():
         return with_products(plan, engine, dtype)
@@ -71,21 +70,20 @@ class Race:
     """The search's runs of one choice of settings.  ``like`` is a run of the first horizon."""
 
     runner: Runner
-    task: Task
     eps: float
     like: Run
     records: np.ndarray
     _runs: dict[float, Batch] = field(default_factory=dict)  # by log2(gamma)
 
     @classmethod
-    def of(cls, runner: Runner, task: Task, settings: Settings, eps: float, horizon: float) -> Race | None:
+    def of(cls, runner: Runner, settings: Settings, eps: float, horizon: float) -> Race | None:
         """Return None unless the runs are expensive, are timed by their last accuracy, and can pause."""
-        if not (runner.is_dear and task.is_accuracy and runner.take == "last"):
+        if not (runner.is_dear and runner.question.goal.is_accuracy):
             return None
-        like = runner._plan_run(task, settings, 1.0, eps, math.ceil(horizon), fresh=False)
-        if not (hasattr(task.problem, "_with_tiles") and _can_pause(_plan_of(runner, task, like))):
+        like = runner._plan_run(settings, 1.0, eps, math.ceil(horizon), fresh=False)
+        if not (hasattr(runner.question.problem, "_with_tiles") and _can_pause(_plan_of(runner, like))):
             return None
-        return cls(runner, task, eps, like, _growing_records(like.every, runner.steps_per_round(settings)))
+        return cls(runner, eps, like, _growing_records(like.every, runner.steps_per_round(settings)))
 
     def winner(self, gammas: Sequence[float], horizon: float) -> tuple[int, Curve] | None:
         """Return the place and the curve of the learning rate that first reaches the target, within the horizon."""
@@ -102,20 +100,20 @@ class Race:
         """Return how this learning rate does within the horizon.  The errors of all that miss it end equally late."""
         found = self.winner([gamma], horizon)
         curve = found[1] if found else self._curve(gamma, 1 + int(np.searchsorted(self.records, horizon)))
-        run = self.runner._plan_run(self.task, self.like.settings, gamma, self.eps, math.ceil(horizon), fresh=False)
+        run = self.runner._plan_run(self.like.settings, gamma, self.eps, math.ceil(horizon), fresh=False)
         steps, crossing = curve.steps_to_accuracy(), curve.crossing()
         return Convergence(steps, curve.relative_error, curve.diverged, [], run, crossing, curve.period)
 
     def _begin(self, gamma: float) -> Batch:
         """Return a run with the race's records, which reach far beyond any horizon."""
-        plan, _ = with_precision(_plan_of(self.runner, self.task, self.like._replace(gamma=gamma)), "numpy", None)
+        plan, _ = with_precision(_plan_of(self.runner, self.like._replace(gamma=gamma)), "numpy", None)
         plan = replace(plan, steps=int(self.records[-1]), records=self.records)
         return batch_of([plan], [(self.like.seed, 0)], Layout(batches_measures=True), np)
 
     def _curve(self, gamma: float, count: int) -> Curve:
         """Return the first records of its run, from the cache if possible."""
         runner, place = self.runner, round(math.log2(gamma), DECIMALS)  # two horizons may round one rate differently
-        key = ["race", runner._key_of_run(self.task, self.like), place]
+        key = ["race", runner._key_of_run(self.like), place]
         values = cast(list[float], runner.cache.find(key) or [])
         if len(values) < count:
             if place not in self._runs:
@@ -124,7 +122,7 @@ class Race:
                 self._runs[place].advance([0], count)
             values = self._runs[place].trials(0, count)[0].values[:, 0].tolist()
             runner.cache.keep(key, values)
-        seconds = runner.price(self.task, self.like.settings).of(int(self.records[count - 1]))
+        seconds = runner.price(self.like.settings).of(int(self.records[count - 1]))
         runner.allowance.pay((self.like, place), seconds)
         record = Record(self.records[:count], as_error(runner.measure, np.array([values[:count]])), drifts=False)
-        return runner.error_curve(self.task, self.like, self.eps, record)
+        return runner.error_curve(self.like, self.eps, record)

@@ -17,7 +17,6 @@ from verify_rates._job.pricing.number_formats import (
     format_range,
 )
 from verify_rates._job.pricing.settings import DELTA, Choice
-from verify_rates._job.tuning.question.entries import Entry
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.probes import keeps_models_apart
 from verify_rates._job.tuning.runs.step_size_search import Ending, Tuned
@@ -38,21 +37,21 @@ TOO_FEW_STEPS = "too few to tell methods apart"
 
 def describe_runs(entrant: Entrant, chosen: Collection[Choice]) -> Iterator[str]:
     """Yield a sentence for each unusual thing about the task, the costs and the messages of the ``chosen`` runs."""
-    task, name = entrant.task, entrant.entry.title
-    if task.allocates:
+    name = entrant.title
+    if entrant.allocates:
         yield "The workers keep the sum of their vectors, so the task is to allocate it: their gradients must agree"
-    if task.is_nudged:
+    if "x0" in entrant.question.chosen:
         yield "All runs start at a random point next to 0, since a method cannot leave 0 itself"
-    for parameter, tie in entrant.entry.derived.items():  # it follows from the compressor or from the sample
-        if entrant.plan.predict_only or parameter not in entrant.entry.open_values:
+    for parameter, tie in entrant.derived.items():  # it follows from the compressor or from the sample
+        if entrant.scope.predict_only or parameter not in entrant.open_values:
             yield f"{name} runs with {parameter} = {tie}"
-    if min(entrant.plan.batches) > 1 and not is_noisy(task.problem):
-        yield f"Gradient accumulation is not used on {task.problem.name}, whose gradients have no noise"
+    if min(entrant.scope.batches) > 1 and not is_noisy(entrant.problem):
+        yield f"Gradient accumulation is not used on {entrant.problem.name}, whose gradients have no noise"
     if entrant.full_gradient_batches > 1:
         batches = format_number(entrant.full_gradient_batches)
         yield f"{name} takes full gradients, and each costs as much as {batches} batches"
-    topology = entrant.plan.run_options(entrant.entry).get("topology")
-    if topology is not None and getattr(get_topology(topology, task.problem.n), "random", False):
+    topology = entrant.run_options.get("topology")
+    if topology is not None and getattr(get_topology(topology, entrant.problem.n), "random", False):
         yield f"A step of {name} takes the mean time of the graphs that it may draw, each with its slowest worker"
     yield from _describe_warm_ups(entrant, chosen)
     yield from _describe_messages(entrant)
@@ -60,33 +59,35 @@ def describe_runs(entrant: Entrant, chosen: Collection[Choice]) -> Iterator[str]
 
 def warn_of_runs(entrant: Entrant) -> Iterator[str]:
     """Yield the sentences that may change the choice of a method."""
-    task, name = entrant.task, entrant.entry.title
-    yield from _name_undeclared_values(entrant.entry)
-    if entrant.entry.is_asynchronous and (entrant.plan.sampled or task.problem.n) < task.problem.n:
+    name, n, sampled = entrant.title, entrant.problem.n, entrant.question.sampled
+    yield from _name_undeclared_values(entrant)
+    if entrant.is_asynchronous and (sampled or n) < n:
         yield (
-            f"Warning: all {task.problem.n} workers of {name} compute at once, but only the {entrant.plan.sampled} "
+            f"Warning: all {n} workers of {name} compute at once, but only the {sampled} "
             "sampled ones of a synchronous method; to fix the buffer alone, write 'fedbuff(buffer=2)'"
         )
     if entrant.messages:
-        yield from entrant.messages.warn_of_dimension(task.problem.d, entries_of(entrant.plan.network.size))
+        yield from entrant.messages.warn_of_dimension(entrant.problem.d, entries_of(entrant.scope.network.size))
     has_free_ratio = entrant.messages and entrant.messages.is_tuned  # its times show what each ratio saves
     if not has_free_ratio and (caveat := entrant.costs.message_caveat(entrant.mildest)):
         yield f"Warning: for {name}, {caveat.removesuffix('.')}"
     elif has_free_ratio:  # of the ratios that the user has asked for, the least one that saves nothing
-        for delta in sorted({link.delta for link in entrant.plan.links if link.delta and link.delta < 1}):
+        for delta in sorted({link.delta for link in entrant.scope.links if link.delta and link.delta < 1}):
             if caveat := entrant.costs.message_caveat(entrant.mildest | {DELTA: delta}):
                 yield f"Warning: from delta = {_format_percent(delta)} on, {caveat.removesuffix('.')}"
                 break
 
 
-def _name_undeclared_values(entry: Entry) -> Iterator[str]:
-    if names := undeclared_values(entry.method, entry.variants[0], given={*entry.hyper, *entry.lists, *entry.derived}):
-        line = declaring_line(entry.method, names)
-        yield f"Warning: the runs do not tune {join_with_and(names)} of {entry.title}; add {line} to its vr.method"
+def _name_undeclared_values(entrant: Entrant) -> Iterator[str]:
+    if names := undeclared_values(
+        entrant.method, entrant.variants[0], given={*entrant.hyper, *entrant.lists, *entrant.derived}
+    ):
+        line = declaring_line(entrant.method, names)
+        yield f"Warning: the runs do not tune {join_with_and(names)} of {entrant.title}; add {line} to its vr.method"
 
 
 def _describe_warm_ups(entrant: Entrant, chosen: Collection[Choice]) -> Iterator[str]:
-    costs, name = entrant.costs, entrant.entry.title
+    costs, name = entrant.costs, entrant.title
     if any(map(costs.early_steps, chosen)):
         yield f"The first steps of {name} send other messages than the later ones, and each is timed as it is"
     elif any(costs.warm_up(choice).steps for choice in chosen):
@@ -95,7 +96,7 @@ def _describe_warm_ups(entrant: Entrant, chosen: Collection[Choice]) -> Iterator
 
 def _describe_messages(entrant: Entrant) -> Iterator[str]:
     """Yield sentences where the messages are not what the user would expect from the compressor's name."""
-    messages, name, d = entrant.messages, entrant.entry.title, entrant.task.problem.d
+    messages, name, d = entrant.messages, entrant.title, entrant.problem.d
     if deltas := entrant.costs.measured_deltas.values():
         sent = format_range(list(deltas), _format_percent)
         tuning = "" if entrant.has_ledger else "they are timed at their mean length, and "
@@ -103,15 +104,15 @@ def _describe_messages(entrant: Entrant) -> Iterator[str]:
             f"The messages of {name} vary in length, and its runs have sent {sent} of the entries; "
             f"{tuning}its worst case sends whole vectors"
         )
-    entries = entries_of(entrant.plan.network.size)
+    entries = entries_of(entrant.scope.network.size)
     if messages and messages.is_in_pieces(entries):
         yield f"The compressor of {name} is timed on pieces of {d} entries, so it saves the same share as in the runs"
 
 
 def find_caveats(entrant: Entrant, chosen: Collection[Choice]) -> Iterator[Caveat]:
     """Yield what the runs do differently from what the user's words suggest."""
-    messages, name, d = entrant.messages, entrant.entry.title, entrant.task.problem.d
-    if not entrant.task.allocates and any(keeps_models_apart(entrant, choice) for choice in set(chosen)):
+    messages, name, d = entrant.messages, entrant.title, entrant.problem.d
+    if not entrant.allocates and any(keeps_models_apart(entrant, choice) for choice in set(chosen)):
         yield Caveat(Kind.MEAN_MODEL, f"The error of {name} {MEAN_MODEL}")
     if not (messages and messages.is_sparse):
         return
@@ -121,10 +122,10 @@ def find_caveats(entrant: Entrant, chosen: Collection[Choice]) -> Iterator[Cavea
             (used,) = replace(messages, listed=(delta,)).nearest_deltas(d, wanted=[])
             yield from find_rounded_ratio(name, delta, used, d)
         return
-    link = entrant.plan.links[0]
-    is_left_to_tuning = messages.is_tuned and link.delta is None and entrant.entry.control is None
+    link = entrant.scope.links[0]
+    is_left_to_tuning = messages.is_tuned and link.delta is None and entrant.control is None
     if is_left_to_tuning and min(entrant.search_space(link).values[DELTA]) == 1:
-        reason = f"no sparse message clearly saves time with {entrant.task.problem.n} workers in dimension {d}"
+        reason = f"no sparse message clearly saves time with {entrant.problem.n} workers in dimension {d}"
         yield Caveat(Kind.UNCOMPRESSED, f"{name} runs {UNCOMPRESSED}, since {reason}", is_warning=True)
 
     # The user has named delta as an option, or in the compressor's text (`meant`), as in "topk:1%".
@@ -141,13 +142,13 @@ def find_doubts(entrant: Entrant, best: Collection[tuple[Choice, Tuned]]) -> Ite
     """
     if any(tuned.is_unfinished for _, tuned in best):
         yield (
-            f"Warning: the tuning of {entrant.entry.title} has used up its budget of work, so other values may be "
-            f"faster; fix some of them, or {'lower' if entrant.task.is_accuracy else 'raise'} the target"
+            f"Warning: the tuning of {entrant.title} has used up its budget of work, so other values may be "
+            f"faster; fix some of them, or {'lower' if entrant.question.goal.is_accuracy else 'raise'} the target"
         )
     timed = [entrant.complete(choice) for choice, tuned in best if tuned.ending is Ending.REACHED]
     if any(settings in entrant.runner.at_edge for settings in timed):
         yield (
-            f"Warning: the tuned values of {entrant.entry.title} lie at the edge of stability, and safer ones are far "
+            f"Warning: the tuned values of {entrant.title} lie at the edge of stability, and safer ones are far "
             "slower, so another seed may change its time far beyond its interval"
         )
     brief = {
@@ -155,8 +156,8 @@ def find_doubts(entrant: Entrant, best: Collection[tuple[Choice, Tuned]]) -> Ite
         for choice, tuned in best
         if tuned.convergence.steps <= BRIEF_LAGS * entrant.runner.lag(entrant.complete(choice))
     }
-    advice = "raise the target" if entrant.task.is_accuracy else "lower the target"
-    if brief and entrant.task.measure == "grad_norm":
+    advice = "raise the target" if entrant.question.goal.is_accuracy else "lower the target"
+    if brief and entrant.question.goal.measure == "grad_norm":
         yield (
             "Warning: some runs end after a few messages, so they may only have jumped onto a plateau, "
             "and tuning may miss such a jump; lower the target, or give a budget to compare the losses"
@@ -167,16 +168,16 @@ def find_doubts(entrant: Entrant, best: Collection[tuple[Choice, Tuned]]) -> Ite
 
 def explain_shortfall(entrant: Entrant, tuned: Tuned) -> str:
     """Say why the runs have not reached the accuracy.  The text is empty if they have."""
-    error = entrant.runner.absolute_error(entrant.task, tuned.convergence.relative_error)
-    if entrant.task.is_accuracy:
+    error = entrant.runner.absolute_error(tuned.convergence.relative_error)
+    if entrant.question.goal.is_accuracy:
         quantity, value = "accuracy", f"{100 * (1 - error):.1f} %"
-    elif entrant.task.is_training:
+    elif entrant.question.goal.is_loss:
         quantity, value = "loss", format_number(error)
     else:
         quantity, value = "error", f"{_format_percent(tuned.convergence.relative_error)} of its start"
-    if tuned.ending is not Ending.REACHED and may_have_rough_errors(entrant.task.problem, entrant.runner.measure_name):
+    if tuned.ending is not Ending.REACHED and may_have_rough_errors(entrant.problem, entrant.runner.measure_name):
         value = f"about {value}"  # no fresh seeds measure a run that has not arrived
-    may_raise_loss = tuned.ending is Ending.DIVERGES and entrant.runner.watches_loss(entrant.task)
+    may_raise_loss = tuned.ending is Ending.DIVERGES and entrant.runner.watches_loss()
     fail = "raise the loss or leave the target" if may_raise_loss else "leave the target"
     if entrant.given_rate and tuned.ending is Ending.DIVERGES:
         return f"at the given learning rate, the runs diverge or {fail}"

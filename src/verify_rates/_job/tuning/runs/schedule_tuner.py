@@ -14,8 +14,7 @@ from dataclasses import dataclass
 import numpy as np
 
 from verify_rates._job.pricing.settings import Choice, Settings
-from verify_rates._job.tuning.question.plan import CONSTANT
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.tuning.question.scope import CONSTANT
 from verify_rates._job.tuning.runs.curves import resample_seeds, round_up_to_rounds
 from verify_rates._job.tuning.runs.runner import DECIMALS, FRESH_SEED_OFFSET, MAX_STEPS, Convergence, Run, Runner
 from verify_rates._job.tuning.runs.step_size_search import (
@@ -46,7 +45,6 @@ class Schedules:
     """The runs of one choice of settings, for all lengths and peak step sizes."""
 
     runner: Runner
-    task: Task
     settings: Settings
 
     def round_up(self, steps: float) -> int:
@@ -62,10 +60,10 @@ class Schedules:
         """Choose the records and the seeds.  The search needs only the last error, unless workers can drift apart."""
         runner = self.runner
         every = self.round_up(steps / RECORDS) if fresh or "topology" in runner.options else steps
-        seeds = runner.count_seeds(self.task, self.settings, steps=1, fresh=fresh)  # as many for every length
+        seeds = runner.count_seeds(self.settings, steps=1, fresh=fresh)  # as many for every length
         seed = runner.seed + FRESH_SEED_OFFSET if fresh else runner.seed
         run = Run(Choice(self.settings), gamma, steps, every, seeds, seed, schedule=runner.schedule)
-        if every < steps or fresh or runner.schedule != CONSTANT or not runner.is_random(self.task, self.settings):
+        if every < steps or fresh or runner.schedule != CONSTANT or not runner.is_random(self.settings):
             return run
         # At a constant step size that is far too long, the error jumps about, and one record can be lucky.
         every = self.round_up(LATE_SHARE * steps / LATE_RECORDS)
@@ -77,10 +75,10 @@ class Schedules:
         After 0 steps it is the first error.
         """
         run = self.plan_run(gamma, max(steps, 1), fresh)
-        record = self.runner.record(self.task, run)
+        record = self.runner.record(run)
         last = record.values[:, -max(1, run.late_records) :].mean(axis=1) if steps else record.values[:, 0]
         scale = abs(record.values[0, 0])
-        if self.task.is_training:  # the first loss may be 0, which would leave no room
+        if self.runner.question.goal.is_loss:  # the first loss may be 0, which would leave no room
             scale = max(scale, 1)
         is_bounded = np.abs(last) < DIVERGED * scale
         return np.where(is_bounded & (not (record.drifts or record.raises_loss)), last, np.inf)
@@ -90,7 +88,7 @@ class Schedules:
 
     def tune_gamma(self, gamma: float, steps: int, stride: float = 1) -> float:
         """Hill-climb in log2(gamma) to the least final error.  A negative stride tries shorter step sizes first."""
-        first = self.runner.first_error(self.task)
+        first = self.runner.first_error()
 
         def error_at(log_gamma: float) -> float:
             return self.mean_final_error(2**log_gamma, steps)
@@ -104,7 +102,7 @@ class Schedules:
     def tune_past_plateau(self, gamma: float, steps: int, stride: float = 1) -> float:
         """Do the same, but survey distant step sizes too if the climb leaves a loss at its start."""
         gamma = self.tune_gamma(gamma, steps, stride)
-        if not self.task.is_training or self.has_learnt(gamma, steps):
+        if not self.runner.question.goal.is_loss or self.has_learnt(gamma, steps):
             return gamma
         return self.tune_gamma(self.survey(gamma, steps, enough=BETTER)[0], steps)
 
@@ -124,7 +122,7 @@ class Schedules:
         return self.share_of_start(gamma, steps) < BETTER
 
     def share_of_start(self, gamma: float, steps: int) -> float:
-        first = self.runner.first_error(self.task)
+        first = self.runner.first_error()
         return 1 + (self.mean_final_error(gamma, steps) - first) / (abs(first) or 1)  # a loss may be negative
 
     def interpolate_length(self, lengths: tuple[int, int], errors: tuple[float, float], eps: float) -> float:
@@ -135,7 +133,7 @@ class Schedules:
         """
         short, long = lengths
         heights = np.array([*errors, eps])
-        before, after, wanted = heights if self.task.is_training else np.log(np.maximum(heights, TINY))
+        before, after, wanted = heights if self.runner.question.goal.is_loss else np.log(np.maximum(heights, TINY))
         can_interpolate = short and math.inf > before > after
         if not can_interpolate:
             return long if errors[1] <= eps else self.round_up(LENGTH_RATIO * long)
@@ -152,8 +150,8 @@ class Schedules:
 
     def relative_error(self, error: float) -> float:
         """Return the error as a fraction of the first one."""
-        offset = self.runner.error_offset(self.task)
-        return (error - offset) / (self.runner.first_error(self.task) - offset)
+        offset = self.runner.error_offset()
+        return (error - offset) / (self.runner.first_error() - offset)
 
 
 class ScheduleSearch(StepSizeSearch):
@@ -161,7 +159,7 @@ class ScheduleSearch(StepSizeSearch):
 
     @property
     def _runs(self) -> Schedules:
-        return Schedules(self.runner, self.task, self.settings)
+        return Schedules(self.runner, self.settings)
 
     def search(self, start: Start, max_steps: float) -> Tuned:
         """Find the shortest schedule up to ``max_steps`` that reaches eps, with the step size tuned at each length."""

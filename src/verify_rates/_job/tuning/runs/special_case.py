@@ -32,7 +32,7 @@ def find_sgd_case(entrant: Entrant) -> SpecialCase | None:
     Only the choice nearest to SGD (``mildest``) is tried on each network, such as H = 1 without compression.
     """
     # A rule may begin as SGD, and change later.  And SGD's runs are at tuned learning rates.
-    if entrant.is_sgd or entrant.entry.adapts or entrant.given_rate:
+    if entrant.is_sgd or entrant.adapts or entrant.given_rate:
         return None
-    mildest = dict.fromkeys(Choice(without_batches(entrant.search_space(link).mildest)) for link in entrant.plan.links)
+    mildest = dict.fromkeys(Choice(without_batches(entrant.search_space(link).mildest)) for link in entrant.scope.links)
     return next((SpecialCase(values) for values in mildest if is_plain_sgd(entrant, values)), None)

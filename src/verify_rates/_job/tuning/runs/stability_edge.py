@@ -20,7 +20,7 @@ def largest_safe_shares(entrant: Entrant, points: Points, point: np.ndarray, ste
 
     def survives(halvings: float, of_length: float = 0) -> bool:
         choice, gamma = points.read(point - halvings * points.along_shares - of_length * points.along_length)
-        return not entrant.runner.blows_up(entrant.task, entrant.complete(choice), gamma, steps)
+        return not entrant.runner.blows_up(entrant.complete(choice), gamma, steps)
 
     if not points.along_shares.any() or survives(-MARGIN):
         return None

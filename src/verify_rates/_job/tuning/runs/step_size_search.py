@@ -7,7 +7,7 @@ until the runs get there or an ``Ending`` says why they do not.
 The search has few seeds, and favours lucky runs.  So ``confirm`` measures its result with fresh seeds, and tries
 shorter step sizes if these need clearly more steps.  No theorem is read, so a wrong one cannot mislead the search.
 
-``runner`` simulates the method on the problem ``task``.  The ``settings``, such as H and delta, stay fixed here.  A
+``runner`` simulates the method of a question.  The ``settings``, such as H and delta, stay fixed here.  A
 run's ``Convergence`` has its steps to the accuracy eps, and its final error as a fraction of the first.
 """
 
@@ -18,8 +18,9 @@ from enum import StrEnum
 from functools import partial
 from typing import NamedTuple, Self, cast
 
-from verify_rates._job.pricing.settings import DELTA, Settings, batches_of
-from verify_rates._job.tuning.question.task import Task
+from verify_rates._job.experiment.question import Question
+from verify_rates._job.pricing.settings import DELTA, Settings
+from verify_rates._job.tuning.question.timed_errors import require_gradient
 from verify_rates._job.tuning.runs.divergence import has_spikes, has_stopped_falling
 from verify_rates._job.tuning.runs.minimiser import error_at_minimiser
 from verify_rates._job.tuning.runs.race import Race
@@ -94,30 +95,34 @@ class Tuned(NamedTuple):
         return self._replace(ending=self.ending if self.ending is Ending.REACHED else Ending.CUT, is_unfinished=True)
 
 
-def guess_start(runner: Runner, task: Task, settings: Settings) -> Start:
+def guess_start(runner: Runner, settings: Settings) -> Start:
     """Guess a step size and a length without a prediction.  Long steps fail quickly, so the guess is rather long."""
     lag = runner.lag(settings)
-    lags = ACCURACY_HORIZON_IN_LAGS if task.is_accuracy else FIRST_HORIZON_IN_LAGS
+    question = runner.question
+    lags = ACCURACY_HORIZON_IN_LAGS if question.goal.is_accuracy else FIRST_HORIZON_IN_LAGS
     steps = min(lags * lag, max(MAX_FIRST_HORIZON, 2 * lag))
-    if runner.is_dear and task.smoothness is None:  # its exact gradient costs as much as a whole run
+    if runner.is_dear and question.smoothness is None:  # its exact gradient costs as much as a whole run
         return Start(FIRST_RATE, steps, is_close=False)
-    task.require_gradient()
+    require_gradient(question)
     # The natural step size moves as far as gradient descent does at 1/L.  A delay of tau rounds divides it by 1 + tau.
-    share = min(runner.steps_per_round(settings) / lag, _share_below_floor(runner, task, settings))
-    return Start(share * runner.natural_step_size(task, settings), steps, is_close=False)
+    share = min(runner.steps_per_round(settings) / lag, _share_below_floor(runner, settings))
+    return Start(share * runner.natural_step_size(settings), steps, is_close=False)
 
 
-def _share_below_floor(runner: Runner, task: Task, settings: Settings) -> float:
+def _share_below_floor(runner: Runner, settings: Settings) -> float:
     """Return the gamma L at which noise leaves SGD below the target; inf if unknown, or if wrong guesses are cheap.
 
     Near the minimiser, its gap rests at ``gamma sigma2/(4 m)`` if m workers take part.  Longer steps do not diverge, so
     each would take its whole horizon to fail.
     """
-    if not (task.has_costly_errors and task.convex and task.smoothness and runner.measure == "function_gap"):
+    question = runner.question
+    if not (
+        question.has_costly_errors and question.is_convex and question.smoothness and runner.measure == "function_gap"
+    ):
         return math.inf
-    variance = (task.problem.constants.sigma2_star or 0) / task.noise_divisor(batches_of(settings))
-    workers = cast(int, runner.options.get("sampled") or task.problem.n)
-    return FIRST_FLOOR * runner.eps(task) * 4 * workers / variance * task.smoothness if variance else math.inf
+    variance = (question.problem.constants.sigma2_star or 0) / runner.noise_divisor(settings)
+    workers = cast(int, runner.options.get("sampled") or question.problem.n)
+    return FIRST_FLOOR * runner.eps() * 4 * workers / variance * question.smoothness if variance else math.inf
 
 
 def survey_step_sizes(
@@ -147,7 +152,7 @@ def survey_step_sizes(
 
 
 def tune_coarsely(
-    task: Task,
+    question: Question,
     is_better: Callable[[float, float], bool],
     relative_error: Callable[[float], float],
     log_factor: float = 0.0,
@@ -158,9 +163,9 @@ def tune_coarsely(
     Expensive runs that are surveyed ``again`` try only shorter step sizes, which gain most from a longer horizon.
     """
     ends = (-MAX_HALVINGS, MAX_HALVINGS)
-    if not task.is_accuracy:
+    if not question.goal.is_accuracy:
         log_factor = climbed(is_better, log_factor, [1], ends)
-        if not task.is_training or relative_error(log_factor) < STALLED:
+        if not question.goal.is_loss or relative_error(log_factor) < STALLED:
             return log_factor
     if not (again and relative_error(log_factor) < STALLED):
         log_factor = survey_step_sizes(is_better, relative_error, log_factor)
@@ -174,20 +179,19 @@ class StepSizeSearch:
     """The runs of one choice of settings to the accuracy eps, at all constant step sizes."""
 
     runner: Runner
-    task: Task
     settings: Settings
     eps: float
 
     def search(self, start: Start, max_steps: float) -> Tuned:
         """Find the best step size to a factor of sqrt(2), among runs of at most ``max_steps`` steps."""
-        max_steps, is_convex = min(max_steps, MAX_STEPS), self.task.convex
+        max_steps, is_convex = min(max_steps, MAX_STEPS), self.question.is_convex
         gamma = start.gamma
         horizon = min(max_steps, 2 * start.steps)
         final_errors: list[float] = []  # the best one at each horizon so far
         race = None
         while True:
             search = self.fit_to_cost(horizon)
-            if not race and (race := Race.of(search.runner, self.task, self.settings, self.eps, horizon)):
+            if not race and (race := Race.of(search.runner, self.settings, self.eps, horizon)):
                 max_steps = min(STAYS * max_steps, MAX_STEPS)  # a plain run that misses the target is as long
             climb = _StepSizeClimb(search, gamma, horizon, race)
             best_gamma, run = climb.best(is_close=start.is_close and not final_errors, again=bool(final_errors))
@@ -210,7 +214,7 @@ class StepSizeSearch:
 
             gamma = best_gamma if run.relative_error < (STALLED if climb.is_dear else UNMOVED) else start.gamma
             longer = max_steps if NEARLY_ALL * max_steps < HORIZON_GROWTH * horizon else HORIZON_GROWTH * horizon
-            is_worth_saving = longer == max_steps and climb.is_dear and self.task.is_training
+            is_worth_saving = longer == max_steps and climb.is_dear and self.question.goal.is_loss
             if is_worth_saving and self._falls_too_slowly(final_errors, growth=longer / horizon):
                 return Tuned(best_gamma, run, horizon, Ending.CUT)
             horizon = longer
@@ -257,7 +261,7 @@ class StepSizeSearch:
             if tuned.ending is Ending.REACHED or tuned.horizon >= max_steps:
                 return tuned
             final_errors.append(tuned.convergence.relative_error)
-            if self.task.convex and _has_stalled(final_errors) and self._has_settled(start.gamma, tuned.horizon):
+            if self.question.is_convex and _has_stalled(final_errors) and self._has_settled(start.gamma, tuned.horizon):
                 return tuned._replace(ending=Ending.FLOOR)  # noise keeps it there
             expected = min(HORIZON_GROWTH * expected, max_steps)
 
@@ -285,26 +289,30 @@ class StepSizeSearch:
     def price_of_measuring(self, expected: float) -> float:
         """Return the estimated seconds of fresh seeds that miss the target."""
         runner, steps = self.fit_to_cost(expected).runner, STAYS * min(PATIENCE * expected, MAX_STEPS)
-        seeds = runner.count_seeds(self.task, self.settings, steps, fresh=True)
-        return seeds * runner.price(self.task, self.settings).of(steps)
+        seeds = runner.count_seeds(self.settings, steps, fresh=True)
+        return seeds * runner.price(self.settings).of(steps)
 
     def expected_steps(self, steps: float, length: float) -> float:
         """Return where a measurement begins, if a run of this length has needed so many steps."""
         return steps
 
     def run(self, gamma: float, horizon: float, *, fresh: bool) -> Convergence:
-        return self.runner.run_to_accuracy(self.task, self.settings, gamma, self.eps, horizon, fresh)
+        return self.runner.run_to_accuracy(self.settings, gamma, self.eps, horizon, fresh)
 
     def fit_to_cost(self, steps: float) -> Self:
         """Return the search with the seeds that runs can afford if they arrive after so many steps."""
-        return replace(self, runner=self.runner.fit_to_cost(self.task, self.settings, STAYS * steps))
+        return replace(self, runner=self.runner.fit_to_cost(self.settings, STAYS * steps))
 
     def with_seeds(self, seeds: int) -> Self:
         return replace(self, runner=replace(self.runner, seeds=seeds))
 
     @property
+    def question(self) -> Question:
+        return self.runner.question
+
+    @property
     def is_random(self) -> bool:
-        return self.runner.is_random(self.task, self.settings)
+        return self.runner.is_random(self.settings)
 
     def _refine(self, found: Tuned) -> Tuned:
         """Climb on with the fine strides, within a factor of 2 of the step size.
@@ -313,7 +321,7 @@ class StepSizeSearch:
         """
         climb = _StepSizeClimb(self.fit_to_cost(found.horizon), found.gamma, found.horizon)
         climb.runs[0] = found.convergence
-        is_costly = climb.is_dear or self.task.has_costly_errors
+        is_costly = climb.is_dear or self.question.has_costly_errors
         strides = FINE_STRIDES[:1] if is_costly and self.is_random else FINE_STRIDES
         log_factor = climbed(climb.is_better, 0, strides, ends=(-1, 1))
         return found._replace(gamma=found.gamma * 2**log_factor, convergence=climb.runs[log_factor])
@@ -321,7 +329,7 @@ class StepSizeSearch:
     def _without_spikes(self, missed: Tuned) -> Tuned:
         """Shorten the step size of runs that miss the accuracy, if spikes lie between the search's few records."""
         dense = self.fit_to_cost(missed.horizon)
-        if self.task.is_accuracy and dense.runner.is_dear:  # too rare to repeat such a run
+        if self.question.goal.is_accuracy and dense.runner.is_dear:  # too rare to repeat such a run
             return missed
         # A record costs about as much as a step with exact gradients, and far more than one with a batch.
         if not (self.is_random and dense.runner.is_dear):
@@ -331,7 +339,7 @@ class StepSizeSearch:
             if not self.runner.allowance.allows_trial():
                 break
             gamma = missed.gamma * 2**-halvings
-            record = dense.runner.record(self.task, dense.run(gamma, missed.horizon, fresh=False).run)
+            record = dense.runner.record(dense.run(gamma, missed.horizon, fresh=False).run)
             if not has_spikes(record.values.mean(axis=0)):
                 if not halvings:
                     break
@@ -349,7 +357,7 @@ class StepSizeSearch:
             if not self.runner.allowance.allows_trial():
                 return False
             gamma, steps = found.gamma / 2**halvings, 2**halvings * found.convergence.steps
-            return not self.runner.diverges_later(self.task, self.settings, gamma, self.eps, steps)
+            return not self.runner.diverges_later(self.settings, gamma, self.eps, steps)
 
         stable = next(filter(is_stable, STABILITY_HALVINGS), 0.0)
         unstable = stable / 2  # the entry before it, which has failed
@@ -360,18 +368,19 @@ class StepSizeSearch:
 
     def _has_settled(self, gamma: float, horizon: float) -> bool:
         """Return whether gradient descent with an equally long step would have converged long before the horizon."""
-        return horizon >= SETTLED * self.task.gradient_descent_steps(self._as_gradient_step(gamma), self.eps)
+        contraction = 2 * self._as_gradient_step(gamma) * self.question.problem.constants.mu_min  # in each step
+        return horizon >= SETTLED * math.log(1 / self.question.goal.target) / contraction
 
     def _rests_at_minimiser(self, final_errors: list[float]) -> bool:
         """Return whether the runs near a minimiser that misses the target, and too slowly to pass the target first.
 
         They have come near if the minimiser's error is twice as far from the target as from theirs.
         """
-        *earlier, gap = (error - self.runner.relative_target(self.task) for error in final_errors)
-        if not earlier or gap < SLOWING * earlier[-1] or not (least := error_at_minimiser(self.task)) > self.eps:
+        *earlier, gap = (error - self.runner.relative_target() for error in final_errors)
+        if not earlier or gap < SLOWING * earlier[-1] or not (least := error_at_minimiser(self.question)) > self.eps:
             return False
         near = max(least / BETTER, least + (least - self.eps) / 2)
-        return self.runner.absolute_error(self.task, final_errors[-1]) < near
+        return self.runner.absolute_error(final_errors[-1]) < near
 
     def _falls_too_slowly(self, final_errors: list[float], growth: float) -> bool:
         """Return whether runs that are ``growth`` times as long would miss the target even at the latest pace.
@@ -382,7 +391,7 @@ class StepSizeSearch:
             return False
         before, now = final_errors[-2:]
         fall_in_a_horizon = (before - now) / (1 - 1 / HORIZON_GROWTH)
-        return now - (growth - 1) * fall_in_a_horizon > self.runner.relative_target(self.task)
+        return now - (growth - 1) * fall_in_a_horizon > self.runner.relative_target()
 
     def _is_at_floor(self, missed: Convergence) -> bool:
         """Return whether a deterministic run on a strongly convex problem has stopped falling above the accuracy.
@@ -390,18 +399,18 @@ class StepSizeSearch:
         Gradient descent with the step size gamma lowers the logarithm of its error by gamma mu in every step, and one
         that keeps the fraction delta of the entries by delta times as much.
         """
-        task, mu = self.task, self.task.convex and self.task.values.get("mu", 0.0)
-        if missed.steps < math.inf or missed.relative_error <= self.runner.relative_target(task) or not mu:
+        mu = self.question.is_convex and self.question.problem.constants.mu_min
+        if missed.steps < math.inf or missed.relative_error <= self.runner.relative_target() or not mu:
             return False
-        if task.is_training or self.runner.is_mean or self.is_random:
+        if self.is_random:
             return False
-        steps, (errors,), *_ = self.runner.record(task, missed.run)
+        steps, (errors,), *_ = self.runner.record(missed.run)
         rate = self._as_gradient_step(missed.run.gamma) * mu * self.settings.get(DELTA, 1)
         return has_stopped_falling(errors, expected_fall=rate * steps[-1] / 4)
 
     def _as_gradient_step(self, gamma: float) -> float:
         """Return the step size at which gradient descent moves as far as the method does at gamma."""
-        return gamma / self.runner.natural_step_size(self.task, self.settings) / (self.task.smoothness or 1.0)
+        return gamma / self.runner.natural_step_size(self.settings) / (self.question.smoothness or 1.0)
 
 
 def _has_stalled(final_errors: list[float]) -> bool:
@@ -422,7 +431,7 @@ class _StepSizeClimb:
         self.race = race
         self.is_dear = search.runner.is_dear
         # Without convexity, higher errors can lie between a plateau of long steps and the step sizes that arrive.
-        self.looks_far_below = not (search.task.convex or self.is_dear)
+        self.looks_far_below = not (search.question.is_convex or self.is_dear)
         self.gamma = gamma
         self.horizon = horizon
         self.runs: dict[float, Convergence] = {}
@@ -455,8 +464,8 @@ class _StepSizeClimb:
             log_factor -= 1
         is_worth_refining = True
         if not is_close:
-            task, again = self.search.task, again and self.is_dear
-            log_factor = tune_coarsely(task, self.is_better, self._error_of_miss, log_factor, again)
+            again = again and self.is_dear
+            log_factor = tune_coarsely(self.search.question, self.is_better, self._error_of_miss, log_factor, again)
             is_cheap = self.horizon <= LONG_RUN and not self.is_dear
             is_worth_refining = is_cheap or self._run(log_factor).steps < math.inf
         if is_worth_refining:  # long runs that fail are not

@@ -16,7 +16,7 @@ from dataclasses import replace
 from functools import partial
 
 from verify_rates._job.pricing.settings import Choice, batches_of
-from verify_rates._job.tuning.question.plan import CONSTANT
+from verify_rates._job.tuning.question.scope import CONSTANT
 from verify_rates._job.tuning.runs.divergence import extrapolate_arrival
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.measured_runs import MeasuredRuns
@@ -122,10 +122,10 @@ class Tuner:
 
     def _measure_with_more_seeds(self, choice: Choice, confirmed: Tuned, *, may_shrink: bool) -> Tuned:
         runs, known = self.runs_at(choice), confirmed.convergence
-        affordable = runs.runner.affordable_seeds(runs.task, runs.settings, STAYS * known.steps, MEASURING_SECONDS)
-        fullest = runs.with_seeds(self._entrant.plan.most_seeds).fit_to_cost(known.steps).runner
+        affordable = runs.runner.affordable_seeds(runs.settings, STAYS * known.steps, MEASURING_SECONDS)
+        fullest = runs.with_seeds(self._entrant.most_seeds).fit_to_cost(known.steps).runner
         most = min(max(COSTLY_FACTOR, affordable / known.run.seeds), fullest.seeds / runs.runner.seeds)
-        seconds = known.run.seeds * runs.runner.price(runs.task, runs.settings).of(STAYS * known.steps)
+        seconds = known.run.seeds * runs.runner.price(runs.settings).of(STAYS * known.steps)
         most = min(most, runs.runner.allowance.left / seconds)  # fewer seeds only widen the interval
         free = min(most, affordable * FREE_SECONDS / MEASURING_SECONDS / known.run.seeds)
         to_reach = partial(factor_on_seeds, known.span, known.run.seeds)
@@ -142,7 +142,7 @@ class Tuner:
     def ends_at_target(self, choice: Choice, gamma: float, length: int) -> bool:
         """Return whether fresh seeds reach the target with this one schedule, up to rounding."""
         runs = self.runs_at(choice)
-        schedules = Schedules(runs.runner, runs.task, runs.settings)
+        schedules = Schedules(runs.runner, runs.settings)
         error = schedules.mean_final_error(gamma, schedules.round_up(length), fresh=True)
         return error <= runs.eps or math.isclose(error, runs.eps, rel_tol=ROUNDING)
 
@@ -151,7 +151,7 @@ class Tuner:
         runs, run = self.runs_at(choice), tuned.convergence.run
         if runs.runner is not self._entrant.runner:  # a joint search makes its own runs, also where they are SGD's
             run = run._replace(settings=Choice(runs.settings))
-        return runs.runner.record(runs.task, run)
+        return runs.runner.record(run)
 
     def describe_run(self, choice: Choice, tuned: Tuned) -> dict[str, object]:
         """Return the arguments with which ``simulate`` makes the same records, up to where these have stopped."""
@@ -191,7 +191,7 @@ class Tuner:
         if not self._may_follow_prediction(choice):
             return False
         run = runs.run(gamma, expected / HORIZON_GROWTH, fresh=False).run
-        steps, (errors,), *_ = runs.runner.record(runs.task, run)
+        steps, (errors,), *_ = runs.runner.record(run)
         return extrapolate_arrival(steps, errors, runs.eps) > PATIENCE * expected
 
     def contradicts_prediction(self, choice: Choice) -> bool:
@@ -242,7 +242,7 @@ class Tuner:
             self._tune_gamma(space, choice, math.inf)
         # Steps vary with the seeds, so the search looks two grid points far.
         steps_of = partial(self._tune_gamma, space)
-        return replace(space, reach=2).search(steps_of, self._search_steps, self._entrant.entry.round_length)
+        return replace(space, reach=2).search(steps_of, self._search_steps, self._entrant.round_length)
 
     def _measure_close_neighbours(self, space: SearchSpace, best: Choice) -> None:
         """Give fresh seeds to the neighbours whose search comes close to the best time."""
@@ -279,7 +279,7 @@ class Tuner:
         Such a run ends before the quadratic model describes it, and one lucky round moves it much.  So the prediction
         rules nothing out there, and fresh seeds measure the close neighbours too.
         """
-        if self._entrant.plan.schedule != CONSTANT or choice not in known:
+        if self._entrant.scope.schedule != CONSTANT or choice not in known:
             return False
         return known[choice].convergence.steps <= FEW_ROUNDS * known[choice].convergence.period
 
@@ -293,7 +293,7 @@ class Tuner:
             return
         self._store_measured(choice, self._confirm(choice, tuned))
         runs = self.runs_at(choice)
-        if self._entrant.plan.schedule == CONSTANT and (rival := runs.look_below(tuned)):
+        if self._entrant.scope.schedule == CONSTANT and (rival := runs.look_below(tuned)):
             self._store_measured(choice, runs.confirm(rival))
 
     def _confirm(self, choice: Choice, found: Tuned) -> Tuned:
@@ -348,9 +348,9 @@ class Tuner:
     def _count_bits(self, choice: Choice, tuned: Tuned) -> None:
         """Tell the cost model what the runs have sent, if the length of a message depends on the data."""
         entrant = self._entrant
-        if entrant.plan.axes and entrant.messages and entrant.messages.is_counted and not tuned.convergence.diverged:
+        if entrant.scope.axes and entrant.messages and entrant.messages.is_counted and not tuned.convergence.diverged:
             steps = tuned.convergence.steps if tuned.ending is Ending.REACHED else tuned.horizon
-            delta = entrant.runner.equivalent_delta(entrant.task, entrant.complete(choice), tuned.gamma, steps)
+            delta = entrant.runner.equivalent_delta(entrant.complete(choice), tuned.gamma, steps)
             entrant.costs.measured_deltas[choice] = delta
 
     def _may_win(self, space: SearchSpace, choice: Choice, best: Choice, max_steps: float) -> bool:
@@ -399,13 +399,13 @@ class Tuner:
     def step_limit(self, choice: Choice, has_rival: bool) -> float:
         """Return the steps after which a run is cut."""
         entrant = self._entrant
-        steps: float = MAX_BUDGETS * entrant.plan.budget if entrant.plan.budget else MAX_STEPS
+        steps: float = MAX_BUDGETS * entrant.scope.budget if entrant.scope.budget else MAX_STEPS
         # While no choice has converged and none is predicted to, a larger batch gets no more work than the smallest.
         if not has_rival and self._predicted(choice).steps > MAX_STEPS:
             steps /= batches_of(choice) / batches_of(entrant.mildest)
         period = entrant.runner.steps_per_round(entrant.complete(choice))
-        affordable = math.inf if entrant.plan.budget else entrant.affordable_steps(choice)
-        return min(steps, MAX_STEPS, affordable, entrant.plan.most_rounds * period)
+        affordable = math.inf if entrant.scope.budget else entrant.affordable_steps(choice)
+        return min(steps, MAX_STEPS, affordable, entrant.scope.most_rounds * period)
 
     def _choose_start(self, space: SearchSpace, choice: Choice) -> Start:
         """Start at the prediction, or else at the nearest choice that has converged, or else at a guess."""
@@ -417,13 +417,17 @@ class Tuner:
             return Start(nearest.gamma, nearest.convergence.steps, is_close=False)
         # The first learning rates mostly miss the target, and so take all their steps.  Short runs find the way too.
         start, runs = self.guess_start(choice), self.runs_at(choice)
-        if not runs.task.convex or runs.task.is_training or self._entrant.plan.schedule != CONSTANT:
+        if (
+            not self._entrant.question.is_convex
+            or self._entrant.question.goal.is_loss
+            or self._entrant.scope.schedule != CONSTANT
+        ):
             return start
-        is_costly = runs.runner.seconds_of_seed(runs.task, runs.settings, start.steps) > TRIAL_SECONDS
+        is_costly = runs.runner.seconds_of_seed(runs.settings, start.steps) > TRIAL_SECONDS
         return start._replace(steps=start.steps / HORIZON_GROWTH) if is_costly else start
 
     def guess_start(self, choice: Choice) -> Start:
         """Return where a search begins without a prediction."""
         entrant = self._entrant
-        start = guess_start(entrant.runner, entrant.task, entrant.complete(choice))
-        return Start(entrant.given_rate or start.gamma, entrant.plan.budget or start.steps, is_close=False)
+        start = guess_start(entrant.runner, entrant.complete(choice))
+        return Start(entrant.given_rate or start.gamma, entrant.scope.budget or start.steps, is_close=False)

@@ -14,8 +14,8 @@ from dataclasses import replace
 from functools import partial
 
 from verify_rates._job.pricing.settings import DELTA, Choice, batches_of
-from verify_rates._job.tuning.question.entries import DELAY
-from verify_rates._job.tuning.question.plan import CONSTANT
+from verify_rates._job.tuning.question.open_question import DELAY
+from verify_rates._job.tuning.question.scope import CONSTANT
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._job.tuning.runs.joint_search import JointSearch
 from verify_rates._job.tuning.runs.measured_runs import Found
@@ -33,7 +33,7 @@ class ValueTuner:
         self._entrant = entrant
         self._tuner = tuner
         # A given learning rate was chosen for the values that stand beside it.
-        self._has_open_values = bool(entrant.entry.open_values) and not entrant.given_rate
+        self._has_open_values = bool(entrant.open_values) and not entrant.given_rate
         # The keys are choices on the grid, without the values.
         self._searched: dict[Choice, Found] = {}
         self._search_steps: dict[Choice, float] = {}
@@ -44,7 +44,7 @@ class ValueTuner:
     def needs_grid(self, space: SearchSpace) -> bool:
         """Return whether the search begins with runs at the usual values."""
         has_choices = any(setting.is_tuned for setting in without_values(space).settings)
-        return has_choices or not self._has_open_values or self._entrant.plan.schedule != CONSTANT
+        return has_choices or not self._has_open_values or self._entrant.scope.schedule != CONSTANT
 
     def tune(self, space: SearchSpace, expected: Sequence[Choice] = ()) -> None:
         """Search for the fastest choice and values, and measure them.  ``expected`` has the predicted choices."""
@@ -60,7 +60,7 @@ class ValueTuner:
         self._measure(leader)
         if self._search_steps[leader] < math.inf:
             # The runs of a model are too costly for further searches.
-            self._searches_left = 0 if self._entrant.task.is_training else MAX_SEARCHES
+            self._searches_left = 0 if self._entrant.question.goal.is_loss else MAX_SEARCHES
             self._measure(grid.descend(partial(self._steps_of, grid), self._search_steps, [leader]))
 
     def best_on(self, space: SearchSpace) -> tuple[Choice, Tuned]:
@@ -145,7 +145,7 @@ class ValueTuner:
         return choice, self._tuner.guess_start(choice)
 
     def _start_after(self, tuned: Tuned) -> Start:
-        room = 2 if self._entrant.plan.schedule == CONSTANT else 1  # a schedule is never cut short
+        room = 2 if self._entrant.scope.schedule == CONSTANT else 1  # a schedule is never cut short
         return Start(tuned.gamma, room * tuned.convergence.steps, is_close=False)
 
     def _steps_of(self, grid: SearchSpace, choice: Choice, to_beat: float) -> float:
@@ -179,7 +179,7 @@ class ValueTuner:
         The delay and the compression decide which values are stable.  Without noise, the learning rate can be many
         times larger, and so the best momentum is far lower.
         """
-        full_pass = self._entrant.task.full_pass
+        full_pass = self._entrant.full_pass
         has_same_noise = (batches_of(first) >= full_pass) == (batches_of(second) >= full_pass)
         return has_same_noise and all(first.get(name) == second.get(name) for name in (DELAY, DELTA))
 
@@ -187,7 +187,7 @@ class ValueTuner:
         self._has_own_values.add(choice)
         search = JointSearch(self._entrant, with_values, max_steps)
         self._store(choice, found := search.search(start))
-        if self._entrant.plan.schedule == CONSTANT:
+        if self._entrant.scope.schedule == CONSTANT:
             self._stand_ins[found.choice] = search.list_stand_ins(found)
 
     def _store(self, choice: Choice, found: Found) -> None:

@@ -1,30 +1,24 @@
-"""The search that answers a question: the networks on which it tunes, what it may open, and what it reports.
+"""The scope of a tuning: the networks on which it tunes, what it may choose, and its limits.
 
 A ``Link`` is one network, with its latency and bandwidth, and an ``Axis`` is a range of such networks.
 """
 
 import math
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from verify_rates._job.experiment.question import Question
 from verify_rates._job.experiment.times import steps_per_round
 from verify_rates._job.pricing.axes import Axis, Link
 from verify_rates._job.pricing.network import Network
-from verify_rates._job.pricing.sample_time import with_scaled_compute
 from verify_rates._job.pricing.settings import BATCH_COUNTS
 from verify_rates._job.pricing.values import as_numbers
-from verify_rates._job.tuning.question.entries import Entry
-from verify_rates.errors import UsageError, whole
+from verify_rates.errors import UsageError
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.theory._timeline.participation.rounds import Rounds
 
 SCHEDULES = CONSTANT, LINEAR = "constant", "linear"
-SEEDS, SEEDS_OF_A_TRAINING = 8, 3
 ANY_LINK = Link(math.inf, math.inf)  # the one key of a search without axes; nothing is priced on it
-MOST_SEEDS = 256  # of a reported time
-MOST_SEEDS_ON_A_MAP = 64  # since it has many cells
 MIN_SEEDS = 3  # one seed is the default of simulate, and gives no interval
 
 
@@ -36,12 +30,11 @@ class Budget(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Plan:
-    """What all methods and problems of a search share.
+class Scope:
+    """What all methods and problems of a search share.  It has no fact of their questions.
 
     Attributes
     ----------
-    question : it has the options of the runs.  Each entrant has its own method and problem in place of the question's.
     axes : one or two ranges of networks.  Without any, nothing that is open changes the price of a step.  The search
         then counts steps, which serve every network.
     network : what the seconds of a step depend on beside the link, such as the compute time and the model's size.
@@ -63,7 +56,6 @@ class Plan:
     any_delays : a bound must hold if the delay of each message is anything from 0 to tau.
     """
 
-    question: Question = field(repr=False, compare=False)
     axes: tuple[Axis, ...] = ()
     network: Network = field(default_factory=lambda: Network.read({}))
     predict_only: bool = False
@@ -110,52 +102,6 @@ class Plan:
     def rate_at(self, gamma: float) -> float | str:
         """Return the learning rate of an experiment."""
         return self.rate_formula.replace("gamma", repr(float(gamma))) if self.rate_formula else gamma
-
-    @property
-    def seed(self) -> int:
-        return whole(self.question.seed, "seed", 0)
-
-    @property
-    def _given_seeds(self) -> int | None:
-        seeds = self.question.seeds
-        return seeds if isinstance(seeds, int | None) else len(seeds)
-
-    @property
-    def seeds(self) -> int:
-        """The fresh runs that confirm a search."""
-        given = self._given_seeds or 0
-        return given if given >= MIN_SEEDS else SEEDS_OF_A_TRAINING if self.budget else SEEDS
-
-    @property
-    def most_seeds(self) -> int:
-        """The most runs that measure a reported time; 0 if the user has given their number."""
-        if self._given_seeds is None:
-            return MOST_SEEDS_ON_A_MAP if self.is_map else MOST_SEEDS
-        return SEEDS if self._given_seeds < MIN_SEEDS else 0
-
-    @property
-    def sampled(self) -> int | None:
-        """The workers that a step draws."""
-        sampled = self.question.run_options["sampled"]
-        return None if sampled is None else whole(sampled, "sampled")
-
-    def with_factor(self, factor: float) -> Plan:
-        """Return the plan whose gradients take this multiple of the user's compute time."""
-        if factor == self.network.factor:
-            return self
-        given = with_scaled_compute(self.question.network or {}, factor / self.network.factor)
-        return replace(self, question=replace(self.question, network=given), network=self.network.with_factor(factor))
-
-    def run_options(self, entry: Entry) -> dict[str, object]:
-        """Return the arguments of the runs that mean something to this method."""
-        options = self.question.engine_options(entry.method, self.batches[0])
-        options["dtype"] = getattr(options["dtype"], "__name__", options["dtype"])
-        unused = {"topology"} if "gossip" not in entry.operations else set()
-        return {name: value for name, value in options.items() if value is not None and name not in unused}
-
-    def worker_options(self, entry: Entry) -> dict[str, object]:
-        """Return the method's topology and its sample, where it has them."""
-        return {name: given for name, given in self.run_options(entry).items() if name in ("topology", "sampled")}
 
 
 def read_batch_counts(accumulate: object) -> tuple[int, ...]:
