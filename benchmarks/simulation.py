@@ -38,9 +38,7 @@ The ratios vary by 20 % between runs, and a busy machine raises them.
 {rows}
 
 Binary data with at most 128 columns, such as a9a, have their own kernel on processors with AVX-512. \
-Other processors are slower.
-
-**No GPU was measured.** `make gpu` times eight grids on yours, beside a JAX loop."""
+Other processors are slower."""
 DENSE_TEXT = """## Simulation on dense data
 
 {origin}

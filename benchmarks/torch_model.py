@@ -27,7 +27,7 @@ STEPS, BATCH, H = 24, 32, 8
 CASES = [(144, 4, "float32"), (288, 4, "float32"), (288, 8, "float32"), (288, 4, "float64")]  # width, workers, format
 TEXT = f"""## PyTorch models
 
-{{origin}} Both sides use one thread. No GPU was measured.
+{{origin}} Both sides use one thread.
 DiLoCo with H = {H} trains a transformer for {STEPS} steps, on batches of {BATCH} sequences of {CONTEXT} tokens.
 Our time is the whole call of `simulate`, and memory is the rise of the process's peak.
 
