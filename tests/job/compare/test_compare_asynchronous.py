@@ -9,11 +9,10 @@ from typing import NamedTuple
 import numpy as np
 import pytest
 from click.testing import CliRunner
-from entrants import sgd_on
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison
-from verify_rates._job.compare.staleness_summary import measure_shift
+from verify_rates._job.pricing.participation import error_of_minimiser
 from verify_rates._support.screen import COLUMNS
 from verify_rates.cli import main
 from verify_rates.problems import get_problem
@@ -296,8 +295,8 @@ def test_weights_let_a_slow_worker_count_like_the_others(engine):
     links, shares = TRANSFER / np.array(factors), np.array(arrived.shares)
     rates = 1 / (SPEEDS + links + LATENCY)
     assert shares == pytest.approx(rates / rates.sum(), rel=0.01)
-    assert measure_shift(shares, sgd_on(problem, convex=True).question) > 0.01 > arrived.shift
-    assert "weigh more" not in str(result)
+    assert error_of_minimiser(shares, problem, "distance") > 0.01
+    assert "count on average" not in str(result)
 
     given = {"links": links, "training": (problem, point.tuned_gamma, 1), "weights": 1 / (4 * shares)}
     played = event_loop(fixed(SPEEDS), 1, math.inf, int(trace.steps[-1]), **given)
@@ -352,12 +351,11 @@ def test_not_waiting_beats_a_slow_worker_only_if_its_data_are_not_needed():
     assert own_alike.tuned < alike.tuned / 10
     assert own_unlike.tuned == pytest.approx(unlike.tuned)
     assert own_unlike.tuned_settings == {"buffer size": 4}
-    assert result.studies[3].arrivals[0].shift > 0.01
 
     lines = str(result).splitlines()
     assert max(map(len, lines)) <= COLUMNS
     said = " ".join(str(result).split())
-    for part in ("paid for and dropped", "Fast workers' data weigh more", "no prediction or bound", "10 ms to 1 s a"):
+    for part in ("count on average", "the minimiser for these weights", "10 ms to 1 s a"):
         assert part in said
     assert "more problem" not in said
     assert "asynchrony does not help" in " ".join(result.details().split())
@@ -387,12 +385,12 @@ def test_an_asynchronous_run_gets_no_prediction_and_no_bound_but_its_rival_does(
 
 def test_the_shift_is_that_of_the_weighted_minimiser():
     problem = get_problem("quadratic(n=3, d=4, L=50, mu=1, zeta2_star=30)")
-    shares, task = np.array([0.6, 0.3, 0.1]), sgd_on(problem, convex=True).question
+    shares = np.array([0.6, 0.3, 0.1])
     at_zero = shares @ problem.grads(np.zeros(4))
     hessian = np.array([shares @ problem.grads(unit) - at_zero for unit in np.eye(4)])
     moved = np.linalg.solve(hessian, -at_zero) - problem.constants.x_star
-    assert measure_shift(shares, task) == pytest.approx(moved @ moved / task.first_distance, rel=0.011)
-    assert math.isnan(measure_shift(shares, sgd_on(problem, convex=False).question))
+    first = np.sum(problem.constants.x_star**2)
+    assert error_of_minimiser(shares, problem, "distance") == pytest.approx(moved @ moved / first, rel=0.011)
 
 
 @pytest.mark.slow

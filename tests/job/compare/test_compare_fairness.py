@@ -123,7 +123,6 @@ def test_a_list_tunes_a_parameter_and_the_answer_says_so():
     listed, fixed, _ = points(result)
     assert listed.tuned_settings == {"beta": 0.6} and listed.tuned == fixed.tuned
     for sentence in (
-        "tuning chose the learning rate and beta of",
         "at the edge of its range, at beta = 0.6",
         "momentum alone may explain the lead",
     ):

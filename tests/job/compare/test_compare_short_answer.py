@@ -14,7 +14,7 @@ from screen import assert_fits_a_screen, assert_fits_the_columns
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison, long_text
-from verify_rates._job.compare.answer.result import Basis, Facts, Point, Statement, Study, Tuning
+from verify_rates._job.compare.answer.result import Arrived, Basis, Facts, Point, Statement, Study, Tuning
 from verify_rates.cli import main
 
 RELEASED = Path(__file__).resolve().parents[2] / "data" / "released"
@@ -155,6 +155,20 @@ def test_a_large_comparison_fits_and_says_what_it_leaves_out(methods, problems, 
     assert said(result).count("to 1 % of the initial") == problems
 
 
+def test_the_stored_arrivals_of_an_earlier_release_keep_their_warnings():
+    uneven = Arrived(2, 1, 4, 1.5, 0.25, [0.2, 0.8], buffer_of_shares=1, shift=0.03)
+    text = said(comparison(study("A", [1], arrivals=[uneven]), study("B", [2], arrivals=[replace(uneven, buffer=2)])))
+    assert "in A, up to 25 % of the updates are paid for and dropped" in text and "in B" not in text
+    assert "a worker gives 20 % to 80 % of the updates; the minimiser for these weights has 3 %" in text
+    assert "B: the tuned runs wait for all workers" in text
+
+
+def test_the_details_name_the_values_of_the_bound():
+    runs = bounded()
+    points = [replace(point, settings={"H": 1}, batches=4, gamma=0.5) for point in runs.points]
+    assert "The bound is for H=1 accumulate=4 gamma=0.5." in comparison(replace(runs, points=points)).details()
+
+
 def test_a_remark_that_is_no_warning_is_left_to_the_details():
     result = comparison(study("A", [1], remarks=["It is green"]), study("B", [2]))
     assert "green" not in str(result) and "green" in result.details()
@@ -285,7 +299,7 @@ def with_markup():
 
 def test_a_notebook_folds_the_details():
     answer, folded = with_markup()._repr_html_().split("<details>")
-    assert "B is 2.0 times faster at latency=1s" in answer and "Notes:" not in answer and "Notes:" in folded
+    assert "B is 2.0 times faster at latency=1s" in answer and "interval" not in answer and "interval" in folded
     assert "<b>A" not in answer + folded and "<td>B</td><td>5*</td><td>40 (2.0)</td></tr>" in answer
 
 

@@ -52,4 +52,4 @@ def test_co2_is_ranked_at_a_stable_outer_step():
     long_run = vr.simulate("co2", "quadratic(d=4, mu=0.05)", hyper, steps=20_000, measures=["distance"], engine="numpy")
     (errors,) = long_run.values["distance"]
     assert errors[-1] < 1e-6 * errors[0]
-    assert "alpha" not in result.studies[0].defaults and "alpha of CO2" in " ".join(result.details().split())
+    assert "alpha" not in result.studies[0].defaults and "alpha" in result.studies[0].tuning.settings

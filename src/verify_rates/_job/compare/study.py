@@ -17,7 +17,6 @@ import numpy as np
 from verify_rates._job.compare.answer.doubts import with_notes
 from verify_rates._job.compare.answer.result import Arrived, Basis, Facts, Goal, Point, Study, Trace, Tuning
 from verify_rates._job.compare.repetition import meter_of_runs, require_timed
-from verify_rates._job.compare.staleness_summary import summarise_updates
 from verify_rates._job.compare.task_words import describe_task, name_class
 from verify_rates._job.experiment.caveats import SHARED_HESSIAN, find_in_data, find_moved_minimiser
 from verify_rates._job.experiment.costs import Meter
@@ -27,6 +26,7 @@ from verify_rates._job.pricing.participation import warn_of_rounds
 from verify_rates._job.pricing.settings import BATCHES, Choice, batches_of, listed_setting, without_batches
 from verify_rates._job.pricing.trace_costs import TraceCosts
 from verify_rates._job.race.record import MISS
+from verify_rates._job.race.remarks import merge_numbers
 from verify_rates._job.race.task import differ_only_by_shifts
 from verify_rates._job.tuning.network_search import NetworkSearch
 from verify_rates._job.tuning.question.open_question import DELAY
@@ -254,16 +254,19 @@ class StudyBuilder:
         )
 
     def _warn_of_rounds(self, spaces: list[SearchSpace]) -> list[str]:
-        """Say whose data count how much, on the network where they differ most.  Asynchrony has its own sentences."""
+        """Say whose data count how much, and what is dropped, on the networks where that is worst."""
         entrant = self.entrant
-        if entrant.is_asynchronous or not entrant.rule:
+        if not entrant.follows_table:
             return []
         chosen = [(cast(TableCosts, space.costs), space.link, self._search.best_on(space)[0]) for space in spaces]
         tables = [costs.rounds(one) for costs, link, one in chosen if math.isfinite(costs.seconds_per_step(link, one))]
-        worst = min(tables, key=lambda one: (one.timing.shares.min(), -one.timing.empty), default=None)
+        worst = sorted(tables, key=lambda one: (one.timing.shares.min(), -one.timing.empty))[:1]
+        worst += sorted(tables, key=lambda one: one.timing.dropped)[-1:]
         normalises = has_weights(entrant.problem) and entrant.question.run_options["normalise"] is not False
-        warnings = warn_of_rounds(worst, entrant.problem, normalises=normalises) if worst else ()
-        return [f"Warning: in {entrant.title}, {clause}" for clause in warnings]
+        clauses = merge_numbers(
+            clause for one in worst for clause in warn_of_rounds(one, entrant.problem, normalises=normalises)
+        )
+        return [f"Warning: in {entrant.title}, {clause}" for clause in dict.fromkeys(clauses.values())]
 
     # --- one network ---
 
@@ -367,7 +370,10 @@ class StudyBuilder:
 
     def _summarise_updates(self, space: SearchSpace) -> Arrived:
         choice, _ = self._search.best_on(space)
-        return summarise_updates(space, choice, self.entrant.question)
+        rounds = cast(TableCosts, space.costs).rounds(choice)
+        server, timing = rounds.server, cast(TableCosts, space.costs).timing(space.link, choice)
+        ages = server.tau, timing.mean_age, timing.dropped
+        return Arrived(rounds.n, server.rule.quorum, *ages, timing.shares.tolist(), reweighted=rounds.reweights)
 
     def _make_error_curve(self, space: SearchSpace, choice: Choice, tuned: Tuned) -> Trace:
         """Return the errors of the tuned runs, over steps, bits and seconds."""

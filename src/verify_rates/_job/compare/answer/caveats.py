@@ -8,7 +8,6 @@ import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from verify_rates._job.compare.answer.asynchrony import describe_asynchrony, note_missing_theory
 from verify_rates._job.compare.answer.doubts import join_doubts, list_warnings
 from verify_rates._job.compare.answer.old_phrases import ends_of, facts_of, has_caveat
 from verify_rates._job.compare.answer.records import SPLITS, Entry
@@ -27,6 +26,7 @@ ON_SPLITS = {
         Kind.REMARK, "the data are IID", ". With the problem's option shards=label (non-IID), another method may win"
     ),
 }
+SYNCHRONOUS = Caveat(Kind.REMARK, "the tuned runs wait for all workers, so they are synchronous")
 LEADING = (Rank.FIRST, Rank.TIED, Rank.UNDECIDED)
 
 
@@ -51,6 +51,8 @@ def with_caveats(entries: Sequence[Entry], baselines: Sequence[Entry]) -> list[E
         yield from (caveat for caveat in facts_of(study).caveats if caveat.kind is Kind.BOUND)
         if has_caveat(study, Kind.MEAN_MODEL):
             yield on_mean_model("error")
+        if study.arrivals and (updates := study.arrivals[entry.number]).buffer == updates.workers:
+            yield SYNCHRONOUS
         is_ahead = ranks[record.setting.name] in LEADING and record.setting.case in ahead
         if entry.point.unpaid and (is_ahead or len(ranks) == len(cases)):  # a single setting is the answer
             yield Caveat(Kind.REDUCED, entry.point.unpaid, is_warning=True)
@@ -77,8 +79,6 @@ def _find_in_problem(entries: Sequence[Entry], problems: Collection[str]) -> Ite
     for entry in (entry for entry in entries if entry.record.is_reference):
         for caveat in _find_missing_time(entry.record, entry.study):
             yield caveat._replace(fact=f"for the baseline {entry.record.title}, {caveat.fact}")
-    sentences = [*describe_asynchrony(studies), *note_missing_theory(studies)]
-    yield from (Caveat(Kind.REMARK, sentence) for sentence in sentences)
     if len({entry.record.title for entry in entries}) > 1:
         yield from _find_in_rivals(studies, entries[0].record.task.problem, problems)
 

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field, is_dataclass, replace
 from pathlib import Path
 from typing import Any, Unpack
 
-from verify_rates._job.compare.answer import tables, text
+from verify_rates._job.compare.answer import text
 from verify_rates._job.compare.answer.doubts import join_doubts, list_warnings
 from verify_rates._job.compare.answer.race import long_text, race_of
 from verify_rates._job.compare.answer.records import list_entries
@@ -171,7 +171,7 @@ class Comparison(text.Sweep, Plain, Packed):
         tested = {study.method for study in self.studies if study.is_tested}
         untested = {study.method for study in self.studies} - tested
         if not self.ok or untested:
-            raise AssertionError("\n".join(text.write_verdict(self.studies)))
+            raise AssertionError(text.write_verdict(self.studies))
 
     def __str__(self) -> str:
         return str(self._race)
@@ -183,7 +183,7 @@ class Comparison(text.Sweep, Plain, Packed):
 
     def details(self) -> str:
         """All tables with their intervals, the notes, the theorems, and the gap to the runs."""
-        return "\n\n".join([long_text(self), *describe_each_study(self)])
+        return long_text(self)
 
     def explain(self) -> Explanations:
         """The estimates of :meth:`Guarantee.explain` for each method, at its bound's values on the middle network."""
@@ -362,12 +362,6 @@ def _columns_of_choices(result: Comparison) -> Iterator[dict[str, object]]:
                 names = {"problem": study.problem, "method": study.method, "network": value, "start": start}
                 link = {"step": range(len(seconds)), "seconds": seconds, "bandwidth": course.bandwidth_at(seconds)}
                 yield names | link | {name: getattr(course, name) for name in ("measured_bandwidth", "tau", "delta")}
-
-
-def describe_each_study(result: Comparison) -> Iterator[str]:
-    """Yield each study's theorem, settings and gap."""
-    bounded = (index for index, study in enumerate(result.studies) if study.basis is not Basis.RUNS or study.finding)
-    return (tables.describe_study(result.sweeps, index) for index in bounded if not result.over)
 
 
 def without_traces(data: Data) -> Data:

@@ -2,6 +2,7 @@
 
 import math
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 
 from verify_rates._job.compare.answer.result import Facts, Goal, Point, Study
@@ -25,14 +26,31 @@ EQUAL_WEIGHTS = Caveat(
 
 def facts_of(study: Study) -> Facts:
     """Return all facts.  Before version 3.0, the goals and the warnings were not among them."""
-    if study.facts and study.facts.goal:
-        return study.facts
-    return replace(
-        study.facts or _read_facts(study),
-        goal=read_goal(study.accuracy),
-        bound_goals=[read_goal(study.bound_accuracy)] if study.bound_accuracy else [],
-        warnings=[note for note in (*study.task, *study.remarks) if note.startswith(WARNING)],
-    )
+    facts = study.facts or _read_facts(study)
+    if not facts.goal:
+        facts = replace(
+            facts,
+            goal=read_goal(study.accuracy),
+            bound_goals=[read_goal(study.bound_accuracy)] if study.bound_accuracy else [],
+            warnings=[note for note in (*study.task, *study.remarks) if note.startswith(WARNING)],
+        )
+    return replace(facts, warnings=[*facts.warnings, *_warn_of_arrivals(study)]) if study.arrivals else facts
+
+
+def _warn_of_arrivals(study: Study) -> Iterator[str]:
+    """Up to version 3.0, these warnings were stored only as numbers."""
+    chosen = [one for one in study.arrivals if one.buffer_of_shares == one.buffer]
+    if dropped := max((one.dropped for one in chosen), default=0):
+        yield f"{WARNING}in {study.title}, up to {_percent(dropped)} of the updates are paid for and dropped"
+    uneven = [one for one in chosen if min(one.shares) < max(one.shares) and not (one.reweighted and min(one.shares))]
+    if worst := min(uneven, key=lambda one: min(one.shares), default=None):
+        span = f"{_percent(min(worst.shares))} to {_percent(max(worst.shares))}"
+        shift = f"; the minimiser for these weights has {_percent(worst.shift)} of the first error"
+        yield f"{WARNING}in {study.title}, a worker gives {span} of the updates{shift * math.isfinite(worst.shift)}"
+
+
+def _percent(share: float) -> str:
+    return f"{100 * share:.3g} %"
 
 
 def doubts_of(study: Study) -> list[str]:

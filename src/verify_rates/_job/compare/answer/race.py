@@ -3,22 +3,34 @@
 import math
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
+from typing import cast
 
 from verify_rates._job.compare.answer import text
 from verify_rates._job.compare.answer.caveats import with_caveats
-from verify_rates._job.compare.answer.notes import describe_setups, list_notes, qualify_bound
 from verify_rates._job.compare.answer.records import Entry, list_entries
 from verify_rates._job.compare.answer.result import Basis, Point, Study
 from verify_rates._job.compare.answer.text import Sweep
 from verify_rates._job.compare.answer.winner import choose_best_setting, choose_winner
 from verify_rates._job.experiment.caveats import WARNING
-from verify_rates._job.pricing.number_formats import format_range, format_ratio
+from verify_rates._job.pricing.number_formats import (
+    format_number,
+    format_percent,
+    format_quantity,
+    format_range,
+    format_ratio,
+    format_settings,
+    format_two_digits,
+)
+from verify_rates._job.pricing.settings import Settings
+from verify_rates._job.race.record import Record
+from verify_rates._job.race.remarks import say_once
 from verify_rates._job.race.standings import why_no_winner
 from verify_rates._job.race.text import Race
 from verify_rates._job.race.winners import name_in_race
 from verify_rates._job.tuning.question.deco_options import STATIC
 from verify_rates._job.tuning.question.grid import NETWORK
 from verify_rates._job.tuning.ranking import TIE
+from verify_rates._support.lists import grouped, join_with_and
 from verify_rates._support.screen import in_columns
 from verify_rates.theory._symbolic.vectors.hints import Hint
 from verify_rates.theory._typeset.captions import format_value
@@ -30,8 +42,8 @@ def race_of(result: Sweep, only: tuple[Sweep, int] | None = None) -> Race:
     entries, baselines = list_entries(result, only)
     entries, studies = with_caveats(entries, baselines), result.studies
     notes = [
-        *(f"{note}." for note in describe_setups(studies, briefly=True)),
-        *(f"{note}." for study in studies for note in qualify_bound(study, briefly=True)),
+        *(f"{note}." for note in _describe_setups(studies, briefly=True)),
+        *(f"{note}." for study in studies for note in _qualify_bound(study, briefly=True)),
         *warn_of_step_sizes([entry.point for entry in entries]),
         *_describe_batch_gain(entries),
     ]
@@ -47,20 +59,97 @@ def race_of(result: Sweep, only: tuple[Sweep, int] | None = None) -> Race:
 
 
 def long_text(result: Sweep) -> str:
-    """Write the whole tables and the notes.  They need no further runs."""
-    race = race_of(result)
+    """Write the whole tables, the notes and the theorems."""
+    race, (entries, _) = race_of(result), list_entries(result)
     if text.has_verdict(result.studies) and not result.over:
-        race = replace(race, verdict="\n".join(text.write_verdict(result.studies)))
+        race = replace(race, verdict=text.write_verdict(result.studies))
     said = " ".join([race.headline, *race.list_notes(is_brief=False)])
-    notes = [in_columns(f"  {note}") for note in list_notes(result) if note.removeprefix(WARNING) not in said]
-    return race.details(["Notes:", *notes], result.advice)
+    by_problem = grouped(entries, lambda entry: entry.record.task.problem)
+    notes = {problem: list(dict.fromkeys(_list_notes(own))) for problem, own in by_problem.items()}
+
+    def list_unsaid(record: Record) -> Iterator[str]:
+        return (note for note in notes[record.task.problem] if note.removeprefix(WARNING) not in said)
+
+    lines = [*say_once(race.records, list_unsaid), *say_once(race.records, _name_values_of_bound)]
+    theorems = (_describe_bound(study, result.axis) for study in result.studies if study.statement or study.finding)
+    return race.details(map(in_columns, lines), result.advice, *(() if result.over else theorems))
+
+
+def _list_notes(entries: Sequence[Entry]) -> Iterator[str]:
+    """Yield the notes on one problem, and then those on each of its methods."""
+    studies = list({id(entry.study): entry.study for entry in entries}.values())
+    yield from _describe_setups(studies)
+    yield from studies[0].task
+    for study in studies:
+        yield from study.remarks
+        yield from (f"On some network, for {study.title}, {point.unpaid}" for point in study.points if point.unpaid)
+        if study.why_no_prediction:
+            yield study.why_no_prediction
+        if study.why_not_forced:
+            yield f"The worst case of {study.title} has no lower edge: {study.why_not_forced}"
+        yield from _qualify_bound(study)
+
+
+def _name_values_of_bound(record: Record) -> list[str]:
+    values = cast(Settings, record.checked.values)
+    varied = record.setting.labels
+    chosen = {name: value for name, value in values.items() if name not in varied and math.isfinite(value)}
+    return [f"the bound is for {format_settings(chosen)}"] if chosen else []
+
+
+def _describe_bound(study: Study, axis: str) -> Iterator[str]:
+    """Yield the lines on its theorem, its verdict and its gap."""
+    yield f"{study.method}, {study.problem}"
+    if statement := study.statement:
+        is_said = "is claimed to be" if study.is_claim else "is"
+        compressor = [f"the compressor is {statement.compressor}"] if statement.compressor else []
+        yield f"  after k rounds, {statement.quantity} {is_said} at most {statement.bound}"
+        yield f"  if {', '.join([*statement.region, *compressor])}"
+        yield from (f"  {line}" for line in statement.seconds.splitlines())
+    if study.finding:
+        yield text.wrap_item(f"{study.outcome}: {study.finding}.")
+    if gap := study.gap:
+        product = " x ".join(f"{format_two_digits(size)} {cause}" for cause, size in gap.factors.items())
+        where = f"{axis} {format_quantity(axis, gap.value)}"
+        yield text.wrap_item(f"The bound over the tuned runs, at {where}: {format_two_digits(gap.total)} = {product}.")
+
+
+def _describe_setups(studies: Sequence[Study], briefly: bool = False) -> Iterator[str]:
+    """Name the compressors and the untuned values.  ``briefly`` omits a given compressor, and options that are off."""
+    titles: dict[str, dict[str, None]] = {}
+    for study in studies:
+        parts = [study.compressor] if study.compressor and not (briefly and "compressor=" in study.method) else []
+        if defaults := [f"{name} = {value:g}" for name, value in study.defaults.items() if value or not briefly]:
+            parts.append(f"the {'defaults' if len(defaults) > 1 else 'default'} {', '.join(defaults)}")
+        if study.fixed:  # only in results that version 1.0 has stored
+            values = ", ".join(f"{name} = {text}" for name, text in study.fixed.items())
+            parts.append(f"{values}, as its bound requires")
+        if parts:
+            titles.setdefault(" and ".join(parts), {})[study.title] = None
+    for setup, own in titles.items():
+        yield f"{join_with_and(own)} {'uses' if len(own) == 1 else 'use'} {setup}"
+
+
+def _qualify_bound(study: Study, briefly: bool = False) -> Iterator[str]:
+    """Say what weakens the method's bound."""
+    name = study.title
+    if study.basis is Basis.ORDER:  # a claim in O(...), whose id is the `origin`
+        yield f"The claim {study.origin} has unknown constants, which the table sets to 1"
+    elif study.basis is Basis.RATE and not briefly:  # proved for given numbers; `origin` says why there is no theorem
+        yield f"The bound of {name} is `rate` for the chosen parameter values: {study.origin}"
+    if study.has_unchecked_rate:
+        yield f"The rate of {name} is not independently checked"
+    if study.unmet:
+        yield f"The bound of {name} needs {', '.join(study.unmet)}, which this problem does not meet"
+    elif math.isfinite(study.least_promised):
+        least = format_percent(float(format_number(study.least_promised)))
+        yield f"The bound of {name} does not promise this accuracy; at best it promises {least} of the first error"
 
 
 def _state_verdict(studies: Sequence[Study]) -> str:
     """Each bound that is contradicted, claimed or untested gets a line."""
     if text.is_verdict_first(studies):
-        findings = text.list_findings([study for study in studies if text.is_verdict_first([study])])
-        return "\n".join([text.verdict_line(studies), *(f"  {finding}" for finding in findings)])
+        return text.write_verdict(studies, about=[study for study in studies if text.is_verdict_first([study])])
     if not text.has_verdict(studies):
         return ""
     if text.verdict(studies) == text.CONSISTENT:

@@ -199,10 +199,10 @@ class Arrived:
     buffer : a round takes the first so many updates of the workers.
     tau, dropped : an update that is older than so many rounds is paid for and dropped; and the fraction of these.
     mean_age : in rounds, of the updates that are used.
-    shares : each worker's share of these.  Differences of under a tenth, or by chance alone, are left out.
-    buffer_of_shares : it gives these shares.  If ``buffer`` takes all workers, it is the one with the most uneven.
-    shift : the error at the minimiser of the objective with these shares as weights, over the first error.
-    reweighted : the server divides each update by its worker's share, so only a share of 0 leaves a shift.
+    shares : each worker's share of these.
+    buffer_of_shares, shift : up to version 3.0, the buffer that gives these shares, and the error at the minimiser of
+        the objective with them as weights, over the first error.
+    reweighted : the server divides each update by its worker's share.
     """
 
     workers: int
@@ -211,8 +211,8 @@ class Arrived:
     mean_age: float
     dropped: float
     shares: list[float]
-    buffer_of_shares: int
-    shift: float
+    buffer_of_shares: int = 0
+    shift: float = math.nan
     reweighted: bool = False
 
 

@@ -81,9 +81,9 @@ def objections(studies: Sequence[Study]) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def write_verdict(studies: Sequence[Study]) -> list[str]:
-    """Write the verdict, and what it rests on."""
-    return [verdict_line(studies), *map(wrap_item, list_findings(studies))]
+def write_verdict(studies: Sequence[Study], about: Sequence[Study] = ()) -> str:
+    """Write the verdict, and the findings about some of the studies; by default about all."""
+    return "\n".join([verdict_line(studies), *(f"  {finding}" for finding in list_findings(about or studies))])
 
 
 def _bound_name(study: Study) -> str:
