@@ -14,7 +14,7 @@ from screen import assert_fits_a_screen, assert_fits_the_columns
 
 import verify_rates as vr
 from verify_rates._job.compare.answer.comparison import Comparison, long_text
-from verify_rates._job.compare.answer.result import Arrived, Basis, Facts, Point, Statement, Study, Tuning
+from verify_rates._job.compare.answer.result import Arrived, Basis, Facts, Point, Statement, Study, Trace, Tuning
 from verify_rates.cli import main
 
 RELEASED = Path(__file__).resolve().parents[2] / "data" / "released"
@@ -161,6 +161,12 @@ def test_the_stored_arrivals_of_an_earlier_release_keep_their_warnings():
     assert "in A, up to 25 % of the updates are paid for and dropped" in text and "in B" not in text
     assert "a worker gives 20 % to 80 % of the updates; the minimiser for these weights has 3 %" in text
     assert "B: the tuned runs wait for all workers" in text
+
+
+@pytest.mark.parametrize(("length", "said_of_it"), [(300, "over 2 "), (620_000, "over 4000 ")])
+def test_a_cut_run_rules_out_only_arrivals_that_it_could_have_confirmed(length, said_of_it):
+    trace = Trace(0.1, [0, length], *[[1, 1]] * 5, seconds=[0, length / 100])
+    assert said_of_it in said(comparison(study("A", [CUT], traces=[trace])))
 
 
 def test_the_details_name_the_values_of_the_bound():

@@ -12,12 +12,14 @@ from verify_rates._job.compare.answer.text import Sweep, has_verdict
 from verify_rates._job.experiment.costs import Cost
 from verify_rates._job.experiment.times import name_error
 from verify_rates._job.pricing.number_formats import format_quantity
+from verify_rates._job.pricing.values import MAX_STEPS
 from verify_rates._job.race.position import Position
 from verify_rates._job.race.record import NEVER, UNKNOWN, Checked, Drawn, Record, Tuned
 from verify_rates._job.race.task import Task
 from verify_rates._job.tuning.question.grid import NETWORK, list_cells
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import either
+from verify_rates.solvers._engine.arrival import STAYS
 
 RULE = "DeCo's rule"
 SPLITS = {"iid": "IID data", "label": "non-IID data"}
@@ -168,13 +170,19 @@ def _record_runs(study: Study, point: Point, trace: Trace | None, measure: str, 
         low=_in_seconds(point.tuned_low),
         high=_in_seconds(point.tuned_high),
         seconds_by_start=point.tuned_by_start,
-        cut_at=_in_seconds(trace.seconds[-1], trace.steps[-1]) if trace and math.isnan(point.tuned) else NEVER,
+        cut_at=_find_horizon(trace) if trace and math.isnan(point.tuned) else NEVER,
         seeds=point.tuned_seeds,
         were_run=study.is_measured,
         has_momentum=bool(study.tuning and study.tuning.has_momentum),
         predicted=_in_seconds(point.predicted),
         mean_age=next(ages, math.nan) if has_time else math.nan,
     )
+
+
+def _find_horizon(trace: Trace) -> Cost:
+    """An error must stay at the target, so the last part of a run rules out no arrival."""
+    steps = min(math.floor(trace.steps[-1] / STAYS), MAX_STEPS)
+    return _in_seconds(float(np.interp(steps, trace.steps, trace.seconds)), steps)
 
 
 def _record_bound(study: Study, point: Point, goals: Sequence[Goal], *, is_wanted: bool) -> Checked:
