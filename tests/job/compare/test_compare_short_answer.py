@@ -171,8 +171,10 @@ def test_a_cut_run_rules_out_only_arrivals_that_it_could_have_confirmed(length, 
 
 def test_the_details_name_the_values_of_the_bound():
     runs = bounded()
-    points = [replace(point, settings={"H": 1}, batches=4, gamma=0.5) for point in runs.points]
-    assert "The bound is for H=1 accumulate=4 gamma=0.5." in comparison(replace(runs, points=points)).details()
+    points = [replace(one, tuned_settings={"H": 16}, settings={"H": 1}, batches=4, gamma=0.5) for one in runs.points]
+    result = comparison(replace(runs, points=points))
+    assert "The bounds have their own values, which the details name." in said(result)
+    assert "The bound is for H=1 accumulate=4 gamma=0.5." in result.details()
 
 
 def test_a_remark_that_is_no_warning_is_left_to_the_details():

@@ -10,7 +10,7 @@ import verify_rates as vr
 from verify_rates._job.experiment.caveats import Caveat, Kind
 from verify_rates._job.guarantees.grid import read_settings
 from verify_rates._job.guarantees.sweep import setting_caveats
-from verify_rates._job.race.task import Task, describe_data
+from verify_rates._job.race.task import TaskFacts, describe_data
 from verify_rates._support.csv_text import as_csv
 from verify_rates.theory._typeset import label_formulas
 from verify_rates.theory._typeset.label_formulas import is_safe
@@ -108,7 +108,7 @@ def test_a_varied_function_is_not_named_by_its_address():
 @pytest.mark.slow
 def test_several_splits_share_their_workers():
     splits = ["iid", "dirichlet", "label", "copies"]
-    tasks = [Task.of(vr.Experiment("gd", f"logistic(samples=60, n=2, shards={split})")) for split in splits]
+    tasks = [TaskFacts.of(vr.Experiment("gd", f"logistic(samples=60, n=2, shards={split})")) for split in splits]
     assert describe_data(tasks).endswith(
         "split at random (IID), by Dirichlet proportions (non-IID) or by label (non-IID) among "
         "or copied to each of 2 workers"

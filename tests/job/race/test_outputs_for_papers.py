@@ -21,7 +21,7 @@ from verify_rates._job.guarantees import run_rate
 from verify_rates._job.guarantees.sweep import setting_caveats
 from verify_rates._job.race import caption, stated_values
 from verify_rates._job.race.notes import BRIEF, ONLY_IN_DETAILS
-from verify_rates._job.race.task import Task
+from verify_rates._job.race.task import TaskFacts
 from verify_rates.cli import main
 from verify_rates.solvers.method import Method
 from verify_rates.theory._typeset.captions import equation, prose_in_latex
@@ -370,7 +370,7 @@ def test_a_method_with_only_shared_values_does_not_use_its_defaults(monkeypatch)
     ],
 )
 def test_a_task_names_each_option_that_differs_from_its_default(problem, details):
-    assert "; ".join(Task.of(vr.Experiment("gd", problem)).details) == details
+    assert "; ".join(TaskFacts.of(vr.Experiment("gd", problem)).details) == details
 
 
 @pytest.mark.parametrize("common", [True, False])

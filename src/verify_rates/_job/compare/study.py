@@ -17,7 +17,7 @@ import numpy as np
 from verify_rates._job.compare.answer.doubts import with_notes
 from verify_rates._job.compare.answer.result import Arrived, Basis, Facts, Goal, Point, Study, Trace, Tuning
 from verify_rates._job.compare.repetition import meter_of_runs, require_timed
-from verify_rates._job.compare.task_words import describe_task, name_class
+from verify_rates._job.compare.task_words import describe_task
 from verify_rates._job.experiment.caveats import SHARED_HESSIAN, find_in_data, find_moved_minimiser
 from verify_rates._job.experiment.costs import Meter
 from verify_rates._job.pricing.axes import Axis, Link
@@ -174,7 +174,6 @@ class StudyBuilder:
             title=entrant.title,
             problem=entrant.problem_name,
             convex=entrant.is_convex,
-            functions=name_class(entrant),
             task=describe_task(entrant),
             accuracy=entrant.runner.describe_accuracy(),
             basis=Basis.RUNS,  # no bound so far; the band adds its kind and its origin

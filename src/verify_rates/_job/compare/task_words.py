@@ -3,23 +3,10 @@
 import math
 
 from verify_rates._job.experiment.caveats import find_in_data
-from verify_rates._job.experiment.question import is_strongly_convex
 from verify_rates._job.tuning.runs.entrant import Entrant
 from verify_rates._support.lists import join_with_and
 from verify_rates.problems._data.sharded_problem import Sharded
 from verify_rates.problems._known_constants import unknown
-
-
-def name_class(entrant: Entrant) -> str:
-    """Name the class of its functions, where that is neither "strongly convex" nor "nonconvex"."""
-    problem = entrant.problem
-    if entrant.question.goal.is_loss:
-        return f"{problem.d:,} weights"
-    if is_strongly_convex(problem):
-        return ""
-    if problem.constants.convex or problem.constants.mu >= 0:
-        return "convex"
-    return "" if math.isfinite(problem.constants.mu) else "not known to be convex"
 
 
 def describe_task(entrant: Entrant) -> list[str]:

@@ -12,7 +12,7 @@ from verify_rates._job.experiment.caveats import Caveat, Kind
 from verify_rates._job.experiment.costs import Cost
 from verify_rates._job.experiment.question import LEARNING_RATES
 from verify_rates._job.race.position import Position
-from verify_rates._job.race.task import Task
+from verify_rates._job.race.task import TaskFacts
 from verify_rates._support.lists import grouped
 from verify_rates.solvers._epochs import EPOCHS
 from verify_rates.solvers._losses import rises
@@ -202,7 +202,7 @@ class Record:
     """
 
     setting: Position
-    task: Task
+    task: TaskFacts
     method: str
     title: str
     compared_measure: str

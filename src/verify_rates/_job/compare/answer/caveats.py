@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from verify_rates._job.compare.answer.doubts import join_doubts, list_warnings
 from verify_rates._job.compare.answer.old_phrases import ends_of, facts_of, has_caveat
-from verify_rates._job.compare.answer.records import SPLITS, Entry
+from verify_rates._job.compare.answer.records import SPLITS, RecordedPoint
 from verify_rates._job.compare.answer.result import Study
 from verify_rates._job.experiment.caveats import LEAD_BY_MOMENTUM, Caveat, Kind, on_mean_model
 from verify_rates._job.pricing.number_formats import UNCOMPRESSED
@@ -30,7 +30,7 @@ SYNCHRONOUS = Caveat(Kind.REMARK, "the tuned runs wait for all workers, so they 
 LEADING = (Rank.FIRST, Rank.TIED, Rank.UNDECIDED)
 
 
-def with_caveats(entries: Sequence[Entry], baselines: Sequence[Entry]) -> list[Entry]:
+def with_caveats(entries: Sequence[RecordedPoint], baselines: Sequence[RecordedPoint]) -> list[RecordedPoint]:
     """Return the entries with their own caveats, and with those of their problem's baselines."""
     by_problem = grouped([*entries, *baselines], lambda entry: entry.study.problem)
     names = {entry.record.task.problem for entry in entries}
@@ -45,7 +45,7 @@ def with_caveats(entries: Sequence[Entry], baselines: Sequence[Entry]) -> list[E
     cases = {one.setting.case for one in records}
     ahead = {one.setting.case for one in records if ranks[one.setting.name] is Rank.BEHIND}
 
-    def find(entry: Entry) -> Iterator[Caveat]:
+    def find(entry: RecordedPoint) -> Iterator[Caveat]:
         record, study, method = entry.record, entry.study, (entry.record.task.problem, entry.record.title)
         yield from _find_missing_time(record, study)
         yield from (caveat for caveat in facts_of(study).caveats if caveat.kind is Kind.BOUND)
@@ -64,11 +64,11 @@ def with_caveats(entries: Sequence[Entry], baselines: Sequence[Entry]) -> list[E
     return [_with(entry, list(find(entry))) for entry in entries]
 
 
-def _with(entry: Entry, caveats: Sequence[Caveat]) -> Entry:
+def _with(entry: RecordedPoint, caveats: Sequence[Caveat]) -> RecordedPoint:
     return entry._replace(record=replace(entry.record, caveats=[*entry.record.caveats, *caveats]))
 
 
-def _find_in_problem(entries: Sequence[Entry], problems: Collection[str]) -> Iterator[Caveat]:
+def _find_in_problem(entries: Sequence[RecordedPoint], problems: Collection[str]) -> Iterator[Caveat]:
     """These name their methods themselves."""
     studies = list({id(entry.study): entry.study for entry in entries}.values())
     doubts = join_doubts(studies)
@@ -104,7 +104,7 @@ def _find_missing_time(record: Record, study: Study) -> Iterator[Caveat]:
         yield Caveat(Kind.NO_TUNED_TIME, f"there is no tuned time, since {study.shortfall}", is_warning=True)
 
 
-def _list_ends(entries: Sequence[Entry], ranks: Mapping[str, Rank]) -> dict[tuple[str, str], dict[str, None]]:
+def _list_ends(entries: Sequence[RecordedPoint], ranks: Mapping[str, Rank]) -> dict[tuple[str, str], dict[str, None]]:
     """Name each method's values at an end of their range.  A sole winner is left out, as a wider range helps it."""
     ends: dict[tuple[str, str], dict[str, None]] = {}
     for entry in entries if len(entries) > 1 else ():

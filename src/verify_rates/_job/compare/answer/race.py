@@ -7,7 +7,7 @@ from typing import cast
 
 from verify_rates._job.compare.answer import text
 from verify_rates._job.compare.answer.caveats import with_caveats
-from verify_rates._job.compare.answer.records import Entry, list_entries
+from verify_rates._job.compare.answer.records import RecordedPoint, list_entries
 from verify_rates._job.compare.answer.result import Basis, Point, Study
 from verify_rates._job.compare.answer.text import Sweep
 from verify_rates._job.compare.answer.winner import choose_best_setting, choose_winner
@@ -75,7 +75,7 @@ def long_text(result: Sweep) -> str:
     return race.details(map(in_columns, lines), result.advice, *(() if result.over else theorems))
 
 
-def _list_notes(entries: Sequence[Entry]) -> Iterator[str]:
+def _list_notes(entries: Sequence[RecordedPoint]) -> Iterator[str]:
     """Yield the notes on one problem, and then those on each of its methods."""
     studies = list({id(entry.study): entry.study for entry in entries}.values())
     yield from _describe_setups(studies)
@@ -160,15 +160,17 @@ def _state_verdict(studies: Sequence[Study]) -> str:
 
 
 def warn_of_step_sizes(points: Sequence[Point]) -> Iterator[str]:
-    """Warn that a bound's time is for its own step size, if a tuned one is clearly longer."""
+    """Warn that a bound's time is not about the tuned runs, if these have other settings or clearly longer steps."""
     ratios = [point.tuned_gamma / point.gamma for point in points]  # the runs' step size over the bound's
     longest = max(filter(math.isfinite, ratios), default=1.0)
     if longest > TIE:
         times = format_ratio(longest)
         yield f"The bounds have their own values; the tuned learning rates are up to {times} times larger."
+    elif any(point.tuned_settings.get(name, one) != one for point in points for name, one in point.settings.items()):
+        yield "The bounds have their own values, which the details name."
 
 
-def _describe_batch_gain(entries: Sequence[Entry]) -> Iterator[str]:
+def _describe_batch_gain(entries: Sequence[RecordedPoint]) -> Iterator[str]:
     """Only plain SGD, which may take part under another name, is also timed at the given batch."""
     gains = [(one.point.at_given_batch / one.point.tuned, one.record.title) for one in entries]
     gain, title = max((pair for pair in gains if math.isfinite(pair[0])), default=(1.0, ""))
@@ -176,7 +178,9 @@ def _describe_batch_gain(entries: Sequence[Entry]) -> Iterator[str]:
         yield f"Gradient accumulation has made {title} up to {format_ratio(gain)} times faster."
 
 
-def _describe_best_cell(result: Sweep, entries: Sequence[Entry], baselines: Sequence[Entry]) -> Iterator[str]:
+def _describe_best_cell(
+    result: Sweep, entries: Sequence[RecordedPoint], baselines: Sequence[RecordedPoint]
+) -> Iterator[str]:
     """Name the cell that the advice is about, and say if further values might be faster."""
     own = [one for one in entries if one.study.problem == result.studies[0].problem]
     if not result.over or why_no_winner([one.record for one in own]):
@@ -197,7 +201,7 @@ def _describe_best_cell(result: Sweep, entries: Sequence[Entry], baselines: Sequ
         yield f"The fastest setting lies at the edge of the map, at {' '.join(ends)}."
 
 
-def _describe_rule(result: Sweep, entries: Sequence[Entry]) -> Iterator[str]:
+def _describe_rule(result: Sweep, entries: Sequence[RecordedPoint]) -> Iterator[str]:
     """Say what DeCo's rule has chosen for the timed model.  The runs keep whole entries of the problem."""
     points = [one.point for one in entries if one.record.method == STATIC]
     points += [point for study in result.by_rule for point in study.points]

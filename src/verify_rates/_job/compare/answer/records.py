@@ -15,7 +15,7 @@ from verify_rates._job.pricing.number_formats import format_quantity
 from verify_rates._job.pricing.values import MAX_STEPS
 from verify_rates._job.race.position import Position
 from verify_rates._job.race.record import NEVER, UNKNOWN, Checked, Drawn, Record, Tuned
-from verify_rates._job.race.task import Task
+from verify_rates._job.race.task import TaskFacts
 from verify_rates._job.tuning.question.grid import NETWORK, list_cells
 from verify_rates._support.folders import without_folders
 from verify_rates._support.lists import either
@@ -26,7 +26,7 @@ SPLITS = {"iid": "IID data", "label": "non-IID data"}
 Quantities = Mapping[str, str | float]
 
 
-class Entry(NamedTuple):
+class RecordedPoint(NamedTuple):
     """The record of one of a study's points."""
 
     record: Record
@@ -38,7 +38,9 @@ class Entry(NamedTuple):
         return self.study.points[self.number]
 
 
-def list_entries(result: Sweep, only: tuple[Sweep, int] | None = None) -> tuple[list[Entry], list[Entry]]:
+def list_entries(
+    result: Sweep, only: tuple[Sweep, int] | None = None
+) -> tuple[list[RecordedPoint], list[RecordedPoint]]:
     """Return one for each problem, method and network or cell, and then those of a map's baselines.
 
     A network that lies on both axes counts once.  ``only`` names a single network, by its place in a sweep.
@@ -58,7 +60,9 @@ def list_entries(result: Sweep, only: tuple[Sweep, int] | None = None) -> tuple[
     ]
     network = [words] if (words := ", ".join(filter(None, [*fixed, result.network]))) else []
 
-    def enter(values: Quantities, study: Study, number: int, names: Sequence[str], *, is_baseline: bool) -> Entry:
+    def enter(
+        values: Quantities, study: Study, number: int, names: Sequence[str], *, is_baseline: bool
+    ) -> RecordedPoint:
         position = Position(
             {name: values[name] for name in names},
             {name: labels[name].get(values[name], f"{name}={values[name]}") for name in names},
@@ -68,7 +72,9 @@ def list_entries(result: Sweep, only: tuple[Sweep, int] | None = None) -> tuple[
             follows_network=True,
             network_changes_runs=True,
         )
-        return Entry(_make_record(position, values, study, number, network, is_baseline=is_baseline), study, number)
+        return RecordedPoint(
+            _make_record(position, values, study, number, network, is_baseline=is_baseline), study, number
+        )
 
     of_baselines = [name for name in labels if name == "method" or (name in varied and name in {"problem", *NETWORK})]
     baselines = (enter(*one, of_baselines, is_baseline=True) for one in _list_baselines(result))
@@ -84,7 +90,7 @@ def _list_baselines(result: Sweep) -> Iterator[tuple[Quantities, Study, int]]:
         yield {**_name(study, result.studies), "method": RULE}, study, 0
 
 
-def _each_once(entries: Iterator[Entry]) -> list[Entry]:
+def _each_once(entries: Iterator[RecordedPoint]) -> list[RecordedPoint]:
     return list({entry.record.setting.name: entry for entry in entries}.values())
 
 
@@ -129,7 +135,7 @@ def _make_record(
     compressor = study.compressor if values.get("delta", point.tuned_settings.get("delta")) != 1 else ""
     return Record(
         setting=position,
-        task=Task(str(values["problem"]), split=facts.split),
+        task=TaskFacts(str(values["problem"]), split=facts.split),
         method=study.method.partition("(")[0],
         title=title,
         compressor=study.compressor,

@@ -344,7 +344,7 @@ class Study:
     compressor : in words; empty if the method has none.
     defaults : the hyper-parameters that nobody has chosen.
     fixed : in results of version 1.0, the hyper-parameters that the bound has imposed on the runs.
-    functions : the class of the problem, if it is neither "strongly convex" nor "nonconvex".
+    functions : up to version 3.0, the class of the problem, if it is neither "strongly convex" nor "nonconvex".
     task : sentences on its data and its target.
     traces, arrivals : one for each point.  Only an asynchronous method has arrivals.
     is_measured : False if only the prediction was asked for.  Then nothing is known of tuned runs.

@@ -11,7 +11,7 @@ from typing import NamedTuple, cast
 from verify_rates._job.experiment.explained_times import Cause, roughly
 from verify_rates._job.experiment.times import name_error
 from verify_rates._job.guarantees.explanation.met_constants import MetConstants
-from verify_rates._job.guarantees.explanation.question import Question, Search
+from verify_rates._job.guarantees.explanation.question import ProverQuestion, Search
 from verify_rates._support.progress import doing
 from verify_rates.solvers._engine.history import Setup
 from verify_rates.solvers.compressors.common import RandK
@@ -32,13 +32,13 @@ class Change(NamedTuple):
     gain: float = 1.0
 
 
-def change_target(proved: Question, error: float, share: float) -> Change:
+def change_target(proved: ProverQuestion, error: float, share: float) -> Change:
     """Runs to an accuracy stop at another training error than the bound's target."""
     reached = f"{roughly(100 * share * error / proved.target)} % of the initial {name_error(proved.measure)}"
     return Change("target", f"the runs stop at {reached}, not {roughly(100 * share)} %", {"target": error})
 
 
-def list_changes(proved: Question, met: MetConstants, setup: Setup) -> Iterator[Change]:
+def list_changes(proved: ProverQuestion, met: MetConstants, setup: Setup) -> Iterator[Change]:
     """Yield them in their order.  The loss of rand-k is exact already."""
     declared = cast(Mapping[str, float], proved.arguments)
     compressor = cast(Mapping[str, float], proved.arguments.get("compressor", {}))
@@ -86,7 +86,7 @@ def _change_curvatures(declared: Mapping[str, float], met: MetConstants) -> Iter
 
 
 def estimate_causes(
-    question: Question, changes: list[Change], proved_rounds: float, tuned_rounds: float
+    question: ProverQuestion, changes: list[Change], proved_rounds: float, tuned_rounds: float
 ) -> tuple[list[Cause], list[str]]:
     """Return the causes that are worth a row, and the names of the changes for which the prover has found nothing."""
     causes, failed, shown_rounds = [], [], proved_rounds

@@ -11,7 +11,7 @@ from verify_rates._job.experiment.runs import first_step, require_as_it_ran, set
 from verify_rates._job.experiment.times import first_error, share_of
 from verify_rates._job.guarantees.explanation.causes import change_target, estimate_causes, list_changes
 from verify_rates._job.guarantees.explanation.met_constants import measure_constants
-from verify_rates._job.guarantees.explanation.question import Question
+from verify_rates._job.guarantees.explanation.question import ProverQuestion
 from verify_rates._job.guarantees.findings import Findings, Sweep
 from verify_rates._job.guarantees.forced import constants_of, forced_steps, narrowest_constants
 from verify_rates._job.guarantees.gathering import scope_of
@@ -123,7 +123,9 @@ def explain_setting(answer: Findings, in_table: Findings | None = None) -> Expla
     return replace(explanation, notes=tuple(_write_notes(explanation, question.hyper, others, failed)))
 
 
-def _with_forced_time(explanation: Explanation, question: Question, setup: Setup, asked: Experiment) -> Explanation:
+def _with_forced_time(
+    explanation: Explanation, question: ProverQuestion, setup: Setup, asked: Experiment
+) -> Explanation:
     """Add the rounds that the class forces, if the explicit functions cover the class and the step."""
     is_strongly_convex = bool(question.arguments.get("mu"))
     if not (is_strongly_convex or question.arguments["functions"] == "smooth"):
@@ -148,7 +150,7 @@ def _with_forced_time(explanation: Explanation, question: Question, setup: Setup
     return replace(explanation, forced_rounds=rounds, forced_error=error)
 
 
-def _read_question(bounded: Findings, setup: Setup, share: float, given: Iterable[str]) -> Question:
+def _read_question(bounded: Findings, setup: Setup, share: float, given: Iterable[str]) -> ProverQuestion:
     """Return the question that this bound answers.  The user has ``given`` some of its values."""
     _require_measurable(setup)
     of_run, statement = with_narrower_class(class_of_run(setup), setup), cast(Rate, bounded.rate).statement
@@ -163,7 +165,7 @@ def _read_question(bounded: Findings, setup: Setup, share: float, given: Iterabl
     )
     searched = frozenset({"gamma", "eta"} if "mixing" in arguments else {"gamma"}).difference(given)
     hyper, target = cast(Mapping[str, float], setup.hyper), share * first_error(bounded.history, bounded.measure)
-    return Question(method, hyper, arguments, bounded.measure, Take(statement["take"]), target, searched)
+    return ProverQuestion(method, hyper, arguments, bounded.measure, Take(statement["take"]), target, searched)
 
 
 def _require_measurable(setup: Setup) -> None:

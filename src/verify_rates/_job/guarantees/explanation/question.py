@@ -21,7 +21,7 @@ WORK = 12  # in counted seconds, for one question
 
 
 @dataclass(frozen=True)
-class Question:
+class ProverQuestion:
     """``arguments`` describe the class, as for ``rate``.  The values in ``open_names`` may be searched."""
 
     method: Method
@@ -33,14 +33,14 @@ class Question:
     open_names: frozenset[str]
     largest_rate: float = math.inf
 
-    def with_parts(self, parts: Mapping[str, object]) -> Question:
+    def with_parts(self, parts: Mapping[str, object]) -> ProverQuestion:
         """Return it with these fields, and with the other parts as arguments.  None drops an argument."""
         fields: dict = {name: value for name, value in parts.items() if name in vars(self)}
         left_out = {*fields, *(name for name, value in parts.items() if value is None)}
         arguments = {name: value for name, value in {**self.arguments, **parts}.items() if name not in left_out}
         return replace(self, arguments=arguments, **fields)
 
-    def scaled(self, name: str, factor: float) -> Question:
+    def scaled(self, name: str, factor: float) -> ProverQuestion:
         """Return it with a multiple of this hyper-parameter, unless the user has given that."""
         if name not in self.open_names:
             return self
@@ -59,7 +59,7 @@ class Question:
 class Search:
     """The fewest rounds near a question's own values, and the question that has them."""
 
-    def __init__(self, question: Question, *, raises_eta: bool) -> None:
+    def __init__(self, question: ProverQuestion, *, raises_eta: bool) -> None:
         self.rounds, self.best = math.inf, question
         with at_most(WORK):
             for halvings in range(HALVINGS if "gamma" in question.open_names else 1):
@@ -83,7 +83,7 @@ class Search:
         if not self._improves(self.best.scaled("gamma", 2**0.5)):
             self._improves(self.best.scaled("gamma", 2**-0.5))
 
-    def _improves(self, question: Question) -> bool:
+    def _improves(self, question: ProverQuestion) -> bool:
         if question == self.best and self.rounds < math.inf:
             return False
         if (rounds := question.rounds(to_beat=self.rounds)) >= self.rounds:

@@ -11,7 +11,7 @@ import numpy as np
 from verify_rates._job.experiment.costs import Cost, Meter
 from verify_rates._job.experiment.runs import clock_of_runs, setup_of
 from verify_rates._job.guarantees.premises.cycles import seconds_of_period
-from verify_rates._job.guarantees.premises.exchanges import AVERAGES, VECTOR, Length, Task, record
+from verify_rates._job.guarantees.premises.exchanges import AVERAGES, VECTOR, Length, Operation, record
 from verify_rates._job.guarantees.premises.stopwatch import Stopwatch, is_steady
 from verify_rates._job.pricing.axes import BANDWIDTH, LATENCY
 from verify_rates._job.pricing.network import has_speeds
@@ -151,7 +151,7 @@ def _seconds_of_steps(watch: Stopwatch) -> list[float]:
     return list(np.diff(ends))
 
 
-def _count_rounds(tasks: Sequence[Task], upper: bool) -> float:
+def _count_rounds(tasks: Sequence[Operation], upper: bool) -> float:
     """A step that sends is one round.  Fragments of the model that are sent in turn make one together."""
     sizes = [task.sizes[0] for task in tasks if task.word in AVERAGES or task.word == "gossip"]
     if upper:

@@ -39,7 +39,7 @@ Sizes = tuple[Size, Size]  # the least and the largest
 WHOLE = Size(VECTOR)
 
 
-class Task(NamedTuple):
+class Operation(NamedTuple):
     word: str
     after: tuple[int, ...]  # the places of the tasks whose results it needs
     sizes: Sizes = (Size(), Size())
@@ -108,7 +108,7 @@ class Exchanges:
     """The world of such a run.  Each mean takes the share ``drawn`` of the workers."""
 
     def __init__(self, drawn: float, *, has_fixed_graph: bool) -> None:
-        self.tasks, self.steps = [Task("wait", ())], list[Step]()
+        self.tasks, self.steps = [Operation("wait", ())], list[Step]()
         self.downloaded = set[int]()  # the averages whose results a worker has asked for
         self.under_way = 1  # periods in which the first results pass through all queues and fields
         self.has_coins = False
@@ -128,9 +128,9 @@ class Exchanges:
 
     def wait(self, *tasks: int) -> int:
         awaited = set(tasks) - {0}
-        return self._queue(Task("wait", tuple(awaited))) if len(awaited) > 1 else max(tasks)
+        return self._queue(Operation("wait", tuple(awaited))) if len(awaited) > 1 else max(tasks)
 
-    def _queue(self, task: Task) -> int:
+    def _queue(self, task: Operation) -> int:
         self.tasks.append(task)
         return len(self.tasks) - 1
 
@@ -153,7 +153,7 @@ class Exchanges:
 
     def _send(self, word: str, link: str, v: _Vector) -> int:
         known = self._known[link]
-        task = self._queue(Task(word, (v.task,), self._measure(v, [link], known)))
+        task = self._queue(Operation(word, (v.task,), self._measure(v, [link], known)))
         arrived = self.wait(task, max((known.get(term, 0) for term in v.terms), default=0))
         self._sums[link].append(self._unsent(v, [link]))
         unknown = [term for term in v.terms if term not in known]
@@ -206,7 +206,7 @@ class Exchanges:
         return _Vector(self, v.task, terms=v.terms)
 
     def grad(self, x: _Vector, *_: float) -> _Vector:
-        return self.new(self._queue(Task("grad", (self.spread(x).task,))))
+        return self.new(self._queue(Operation("grad", (self.spread(x).task,))))
 
     def grad_pair(self, x: _Vector, y: _Vector) -> tuple[_Vector, _Vector]:
         return self.grad(x), self.grad(y)
@@ -226,9 +226,11 @@ class Exchanges:
 
     def compress(self, v: _Vector) -> _Vector:
         if not v.is_shared:
-            return self._shorten(v, self._queue(Task("compress", (self.spread(v).task,))), Size(COMPRESSED))
-        compressed = self._queue(Task("compress at the server", (v.task,)))
-        return _Vector(self, self._queue(Task("broadcast", (compressed,), (Size(COMPRESSED),) * 2)), is_shared=True)
+            return self._shorten(v, self._queue(Operation("compress", (self.spread(v).task,))), Size(COMPRESSED))
+        compressed = self._queue(Operation("compress at the server", (v.task,)))
+        return _Vector(
+            self, self._queue(Operation("broadcast", (compressed,), (Size(COMPRESSED),) * 2)), is_shared=True
+        )
 
     def masked(self, v: _Vector) -> _Vector:
         return v if v.is_shared else self._shorten(v, v.task, Size(MASKED))

@@ -11,7 +11,7 @@ from typing import NamedTuple, cast
 import numpy as np
 
 from verify_rates._job.guarantees.premises.cycles import Wait
-from verify_rates._job.guarantees.premises.exchanges import COMPRESSED, MASKED, NOTHING, NUMBER, Exchanges, Task
+from verify_rates._job.guarantees.premises.exchanges import COMPRESSED, MASKED, NOTHING, NUMBER, Exchanges, Operation
 from verify_rates._job.pricing.workload import batches_of_gradient
 from verify_rates.errors import Unsupported, UsageError
 from verify_rates.solvers._engine.history import Setup
@@ -96,7 +96,7 @@ class Stopwatch:
             raise Unsupported("these messages")
         return bits, entries * width if self.upper else 0
 
-    def _length(self, task: Task, summands: int = 1) -> float:
+    def _length(self, task: Operation, summands: int = 1) -> float:
         """Return the bits of a message, or of a sum of so many workers' messages."""
         kind, share, _ = task.sizes[self.upper]
         if self.collective in PEERS and (self.width != 32 or kind == NUMBER):
@@ -106,7 +106,7 @@ class Stopwatch:
             return max(message, min(summands * message, self.whole))
         return self._message[1] if kind == MASKED else {NOTHING: 0, NUMBER: self.width}.get(kind, share * self.whole)
 
-    def _to_peers(self, task: Task) -> tuple[float, bool]:
+    def _to_peers(self, task: Operation) -> tuple[float, bool]:
         """Return the bits that a worker sends for an average, and whether it sends its message to every other one."""
         n, bits, is_packed = self.n, self._length(task), task.sizes[self.upper].kind == COMPRESSED
         if task.word in ("mean_sent", "gathered") or (is_packed and n * bits < 2 * self.whole):
@@ -120,7 +120,7 @@ class Stopwatch:
             raise Unsupported("a gossip without a graph")
         return (self.setup.topology.members != 0) & ~np.eye(self.setup.problem.n, dtype=bool)
 
-    def bits(self, task: Task) -> float:
+    def bits(self, task: Operation) -> float:
         """Return what a worker sends on average."""
         if task.word == "broadcast" or not task.sizes[self.upper].kind:
             return 0
@@ -175,7 +175,7 @@ class Stopwatch:
             timed.append(Timed(seconds, waits))
         return timed
 
-    def _transfer(self, place: int, task: Task) -> tuple[float, float]:
+    def _transfer(self, place: int, task: Operation) -> tuple[float, float]:
         """Return how long an exchange holds the link, and when its result is there."""
         name, latency = self.collective, self.latency
         if task.word == "broadcast" and name in (*PEERS, "uploads"):
@@ -211,7 +211,7 @@ class Stopwatch:
             return min(degrees.min(), links.sum(axis=1).min())
         return (links[0] * (degrees + degrees.T)).max() / 2
 
-    def _by_collective(self, task: Task) -> tuple[float, float]:
+    def _by_collective(self, task: Operation) -> tuple[float, float]:
         name, n, latency, upper = self.collective, self.n, self.latency, self.upper
 
         def send(summands: int) -> float:

@@ -38,7 +38,7 @@ from verify_rates._job.guarantees.verdict import Verdict
 from verify_rates._job.race.changed_values import find_in_values_of_bound
 from verify_rates._job.race.record import LAST_ITERATE, MEAN, WEIGHTED_MEAN, Checked, LastValue, Record, Tuned
 from verify_rates._job.race.seed_means import interval_of_mean, standard_error
-from verify_rates._job.race.task import Task
+from verify_rates._job.race.task import TaskFacts
 from verify_rates.solvers._engine.history import History
 from verify_rates.solvers._engine.run_cache import keeping_runs
 from verify_rates.solvers._epochs import has_epochs
@@ -62,7 +62,7 @@ def _make_record(answers: Sweep[Findings], name: str, compared_measure: str, *, 
     meter = Meter(timing.answer.history, timing.clock)
     given = experiment.question.own_values
     tuned = _record_tuned_runs(timing, meter, list(given))
-    task, last = Task.of(experiment), _find_last_values(answer, experiment, tuned)
+    task, last = TaskFacts.of(experiment), _find_last_values(answer, experiment, tuned)
     names_only_measure = "measure" in experiment.question.given and not experiment.question.goal.is_given
     record = Record(
         setting=setting,
