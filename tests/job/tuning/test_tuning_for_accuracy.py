@@ -72,7 +72,7 @@ def test_a_tuned_time_to_an_accuracy_is_repeated_and_has_an_interval():
 @pytest.mark.slow
 def test_the_last_value_is_that_of_other_seeds_after_exactly_the_given_steps(monkeypatch):
     searched, record = [], Runner.new_record
-    monkeypatch.setattr(Runner, "new_record", lambda *arguments: searched.append(arguments[2]) or record(*arguments))
+    monkeypatch.setattr(Runner, "new_record", lambda *arguments: searched.append(arguments[1]) or record(*arguments))
     answers = vr.guarantee(NOISY.replace(steps=10, seed=151), over={"H": [3]}, prove=False, jobs=1)
     (row,), (answer,) = answers.to_dict()["rows"], answers.values()
     assert {(run.steps, run.seed, run.schedule) for run in searched} == {(10, 151, "constant")}
