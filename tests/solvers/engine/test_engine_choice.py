@@ -72,6 +72,17 @@ def test_a_sweep_tells_the_engine_its_number_of_runs(monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(
+    ("is_large", "tune", "engine"), [(True, True, "numba"), (True, False, "numpy"), (False, True, "numpy")]
+)
+def test_on_large_data_the_runs_before_a_tuning_are_compiled(monkeypatch, is_large, tune, engine):
+    problem = one_hot(100, 4)
+    monkeypatch.setattr(engine_choice, "_MANY_ENTRIES", problem.A.size + (not is_large))
+    experiment = vr.Experiment("gd(lr=0.1)", problem, steps=2000, seeds=1)
+    assert vr.guarantee(experiment, tune=tune, prove=False, jobs=1).history.settings["engine"] == engine
+
+
+@pytest.mark.slow
 def test_every_family_has_an_estimate():
     families = [name for name, family in FAMILIES.items() if isinstance(family, type) and not hasattr(family, "loss")]
     assert len(families) > 10
