@@ -29,6 +29,12 @@ def test_a_long_lead_with_a_wide_interval_is_undecided():
 
 
 @pytest.mark.slow
+def test_a_kept_study_serves_no_other_number_of_seeds():
+    results = (vr.compare("gd", **QUESTION, accumulate=1, target=0.05, seeds=seeds) for seeds in (3, 5))
+    assert [result.studies[0].points[0].tuned_seeds for result in results] == [3, 5]
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("schedule", ["constant", "linear"])
 def test_many_seeds_measure_the_time_and_its_trace_unless_the_user_has_fixed_them(schedule, monkeypatch):
     question = QUESTION | {"accumulate": 1, "schedule": schedule, "target": 0.05}

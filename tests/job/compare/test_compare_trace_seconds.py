@@ -175,9 +175,11 @@ def test_the_static_rival_is_the_rule_at_the_means(batches):
     assert (settings["tau"], settings["delta"]) == expected
 
 
-def test_on_a_constant_link_the_controller_is_its_static_rival():
+@pytest.mark.parametrize("options", [{}, {"x0": [3.0] * D}, {"dtype": "float32"}], ids=["usual", "x0", "dtype"])
+def test_on_a_constant_link_the_controller_is_its_static_rival(options):
     link = constant("1Mbit/s", "500ms")
-    adaptive, static = subject_on(link, "deco_sgd", AdaptiveDeco), subject_on(link, "deco_static", StaticDeco)
+    subjects = subject_on(link, "deco_sgd", AdaptiveDeco), subject_on(link, "deco_static", StaticDeco)
+    adaptive, static = (replace(one, asked=one.asked.replace(**options)) for one in subjects)
     assert seconds_of(adaptive, 100) == pytest.approx(seconds_of(static, 100))
     run = Run(Choice(static.complete({})), 0.1, 40, 4, 3, 7)
     assert run.settings["delta"] < 1

@@ -19,11 +19,7 @@ from verify_rates._job.pricing.axes import Range, read_values
 from verify_rates._job.pricing.messages import CONTRACTIVE, MASK, Messages
 from verify_rates._job.pricing.network import rule_of
 from verify_rates._job.pricing.values import as_list, as_numbers, require_an_exchange
-from verify_rates._job.tuning.question.deco_options import (
-    BASE_METHOD,
-    TITLES,
-    read_control,
-)
+from verify_rates._job.tuning.question.deco_options import BASE_METHOD, TITLES, read_control
 from verify_rates._job.tuning.question.open_question import DELAY, OpenQuestion, is_about_convex
 from verify_rates._job.tuning.question.reserved_names import find_clashes
 from verify_rates.errors import UsageError, found, whole

@@ -41,7 +41,7 @@ from verify_rates._job.tuning.runs.runner import ROUNDING, Record, Run, Runner
 from verify_rates._job.tuning.runs.search_space import Known, SearchSpace, Steps
 from verify_rates.solvers._engine import arrays
 from verify_rates.solvers._engine.curves import Stop
-from verify_rates.solvers._engine.engine_choice import Float32
+from verify_rates.solvers._engine.engine_choice import library_of, with_precision
 from verify_rates.solvers._engine.preparation import make_plan
 from verify_rates.solvers._engine.tensor_operations import world_for
 from verify_rates.solvers.oracle import Compressor
@@ -287,23 +287,16 @@ class _AdaptiveRunner(Runner):
         courses = [every_course[trial % len(every_course)] for trial in trials]
         delays = [course.delays(run.steps) for course in courses]
 
-        problem = self.problem_at(run.settings)
         compressor_at = cache(lambda delta: self.compressor({DELTA: delta}))
-        plan = make_plan(
-            self.method,
-            problem,
-            {"gamma": run.gammas, DELAY: int(np.max(delays))},
-            run.steps,
-            compressor=compressor_at(1.0),
-            x0=self.question.start if self.question.x0 else None,
-            measures=[self.measure],
-            every=run.every,
-            sampled=self.entrant.question.sampled,
-            until=run.until,
-        )
+        hyper, options = self._arguments_of(run)
+        _, dtype = options.pop("engine", None), options.pop("dtype", None)
+        hyper[DELAY], options["compressor"] = int(np.max(delays)), compressor_at(1.0)
+        problem = self.problem_at(run.settings)
+        plan = make_plan(self.method, problem, hyper, run.steps, every=run.every, until=run.until, **options)
+        plan, precision = with_precision(plan, "numpy", dtype)
 
         # The engine takes the delay of each message in advance, while the compressor is replaced before every step.
-        xp = Float32(np) if getattr(problem, "usual_dtype", "") == "float32" else np
+        xp = library_of("numpy", precision)
         runs = [
             arrays.Run(replace(plan, delays=own_delays), (run.seed, trial), xp, world_for)
             for trial, own_delays in zip(trials, delays, strict=True)

@@ -96,6 +96,7 @@ class Entrant(OpenQuestion):
 
     @classmethod
     def of(cls, one: OpenQuestion, scope: Scope, cache: Kept | None = None) -> Entrant:
+        """Enter the question.  If a sweep has changed the samples of a gradient, its compute time follows."""
         parts = {member.name: getattr(one, member.name) for member in fields(OpenQuestion)}
         if one.timed and (factor := time_factor(one.timed, one.problem, one.method)) != scope.network.factor:
             scaled = with_scaled_compute(one.asked.network or {}, factor / scope.network.factor)
@@ -151,9 +152,8 @@ class Entrant(OpenQuestion):
             return False
         graph = self.run_options.get("topology")
         is_repeatable = scope.schedule == CONSTANT and not (scope.budget or self.is_asynchronous or self.adapts)
-        untimed = replace(scope.network, rule=self.rule).without_ledger(
-            problem.n, self.question.sampled, lengths_vary=True
-        )
+        network = replace(scope.network, rule=self.rule)
+        untimed = network.without_ledger(problem.n, self.question.sampled, lengths_vary=True)
         return is_repeatable and not untimed and (graph is None or is_fixed(get_topology(graph, problem.n)))
 
     @cached_property
@@ -307,9 +307,8 @@ class Entrant(OpenQuestion):
         scope, method = self.scope, self.method
         settings, batches, network = self.complete(choice), batches_of(choice), self.asked.network
         if scope.axes:
-            network = scope.network.options_on(link, scope.varied, compresses=settings.get(DELTA) != 1) | dict(
-                self.rule
-            )
+            on_link = scope.network.options_on(link, scope.varied, compresses=settings.get(DELTA) != 1)
+            network = {**on_link, **self.rule}
         compressor = self.runner.compressor(settings)
         has_text = compressor and not (shapes_of(self.problem) or is_own(compressor))
         runs_alone: dict = {"seeds": None, "seed": 0, **runs}
@@ -430,7 +429,8 @@ class Entrant(OpenQuestion):
             settings.append(buffer_setting(self.problem.n))
         # No deadline would be met on that link.
         scope = replace(self.scope, network=replace(self.scope.network, rule={}))
-        without_rule = replace(self, options={"reweight": "true"} if "reweight" in self.options else {}, scope=scope)
+        options = {name: value for name, value in self.options.items() if name not in self.rule}
+        without_rule = replace(self, options=options, scope=scope)
         space = SearchSpace(tuple(settings), (without_rule if self.rule else self).costs, NARROW_LINK)
         limit = SHORTER * space.seconds_per_step(space.mildest)
         useful = [delta for delta in smaller if space.seconds_per_step(space.mildest | {DELTA: delta}) < limit]
