@@ -88,7 +88,9 @@ def test_a_fit_that_the_checker_refuses_leaves_the_theorem_as_it_is(monkeypatch)
 
     monkeypatch.setattr(checker_gate, "accepted", refusing)
     band, bound, _, _ = band_of("gd", task_of(False))
-    of_law = band.stated.law.promise(band.stated.symbols_at(bound.choice), 0.02 * task_of(False).first_gradient)
+    of_law = band.stated.law.promise(
+        band.stated.symbols_at(bound.choice), 0.02 * task_of(False).question.first_gradient
+    )
     assert bound.rate is None and bound.steps == of_law.steps
 
 

@@ -308,7 +308,7 @@ def test_a_constant_trace_has_the_price_of_the_steady_link(method, settings, net
     entrant = subject_on(constant("1Mbit/s", "500ms"), method, **network)
     at_means = replace(entrant.scope.network, recording=None)
     usual = Entrant.of(entrant, replace(entrant.scope, network=at_means))
-    expected = usual.costs.seconds(usual.plan.links[0], Choice(settings), steps)
+    expected = usual.costs.seconds(usual.scope.links[0], Choice(settings), steps)
     assert np.array(seconds_of(entrant, steps, **settings)) == pytest.approx(expected, rel=1e-9)
 
 

@@ -82,8 +82,8 @@ def test_a_search_for_a_target_loss_leaves_a_plateau(expensive):
 @pytest.mark.slow
 def test_the_target_of_a_race_to_a_loss_is_not_the_plateau(monkeypatch):
     monkeypatch.setattr(runner.Runner, "natural_step_size", lambda *_: 2.0**-6)
-    loss, _ = budget.loss_within_budget(training("gd", plateau(), budget=160, schedule=LINEAR))
-    assert loss < 1.2
+    loss = budget.loss_within_budget(training("gd", plateau(), budget=160, schedule=LINEAR))
+    assert loss.value < 1.2
 
 
 @pytest.mark.slow

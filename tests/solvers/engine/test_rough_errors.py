@@ -81,10 +81,10 @@ def test_compiled_code_gives_the_same_estimates(problem):
     ],
 )
 def test_the_error_of_runs_that_miss_their_target_is_called_an_estimate(options, measure, error):
-    task = SimpleNamespace(problem=problem_of(**options), is_accuracy=False, is_training=False)
+    question = vr.Experiment("gd", problem_of(**options), measure=measure).question
     tuned = SimpleNamespace(ending=Ending.FLOOR, convergence=SimpleNamespace(relative_error=0.25))
     runner = SimpleNamespace(measure_name=measure, absolute_error=lambda share: share)
-    entrant = SimpleNamespace(task=task, runner=runner, given_rate=0.1)
+    entrant = SimpleNamespace(question=question, problem=question.problem, runner=runner, given_rate=0.1)
     reason = explain_shortfall(entrant, tuned)
     assert reason == f"at the given learning rate, the error stays at {error} of its start"
 

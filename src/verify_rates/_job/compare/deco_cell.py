@@ -17,7 +17,7 @@ from verify_rates.solvers.method import get_method
 
 
 def choose_by_rule(grid: Grid, entry: OpenQuestion, scope: Scope) -> tuple[Cell, Cell] | None:
-    """Return its choices at the plan's first batch: for the runs, and for the timed model.
+    """Return its choices at the scope's first batch: for the runs, and for the timed model.
 
     There are none if the rule is not about this method or this network.
     """
