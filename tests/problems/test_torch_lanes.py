@@ -32,10 +32,23 @@ def forget_the_problem():
     FAMILIES.pop("model", None)
 
 
-@pytest.fixture(scope="module")
-def in_own_process():
+@contextlib.contextmanager
+def another_process():
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
         yield lambda function, *arguments: pool.submit(function, *arguments).result()
+
+
+@pytest.fixture(scope="module")
+def in_own_process():
+    with another_process() as call:
+        yield call
+
+
+@pytest.fixture(scope="module")
+def beside_the_stand_in(in_own_process):
+    """Once the stand-in is registered, PyTorch cannot lock memory for CUDA."""
+    with another_process() as call:
+        yield call if torch.cuda.is_available() else in_own_process
 
 
 def second_device():
@@ -234,8 +247,8 @@ def cost_of_two_more_records(job):
 
 
 @pytest.mark.parametrize("job", JOBS)
-def test_a_round_moves_no_model_to_the_host_and_waits_once_for_its_record(job, in_own_process):
-    waits, models = in_own_process(cost_of_two_more_records, job)
+def test_a_round_moves_no_model_to_the_host_and_waits_once_for_its_record(job, beside_the_stand_in):
+    waits, models = beside_the_stand_in(cost_of_two_more_records, job)
     assert waits.total() <= 2, waits
     assert models < 0.5
 
@@ -252,14 +265,14 @@ def models_at_the_peak(method, models_of_room):
     return meter.peak / (4 * problem.d)
 
 
-def test_only_the_drawn_clients_have_models(in_own_process):
+def test_only_the_drawn_clients_have_models(beside_the_stand_in):
     # Ten models with their gradients and the results of a pass.
-    assert in_own_process(models_at_the_peak, "fedavg", 10_000) < 70
+    assert beside_the_stand_in(models_at_the_peak, "fedavg", 10_000) < 70
 
 
-def test_stored_fields_wait_on_the_host_if_they_would_fill_the_device(in_own_process):
-    assert in_own_process(models_at_the_peak, "scaffold", 10_000) > 300
-    assert in_own_process(models_at_the_peak, "scaffold", 400) < 300 / 2
+def test_stored_fields_wait_on_the_host_if_they_would_fill_the_device(beside_the_stand_in):
+    assert beside_the_stand_in(models_at_the_peak, "scaffold", 10_000) > 300
+    assert beside_the_stand_in(models_at_the_peak, "scaffold", 400) < 300 / 2
 
 
 def with_and_without_room(method, every):
