@@ -36,9 +36,8 @@ def _real_power[Number](base: Number, exponent: object) -> Number | float:
 COMPARISONS = {"lt": "<", "le": "<=", "eq": "==", "ne": "!=", "ge": ">=", "gt": ">"}
 SIGNS = {"add": "+", "sub": "-", "mul": "*", "truediv": "/", "pow": "**", "floordiv": "//", "mod": "%"} | COMPARISONS
 # These are computed in a world's own numbers, such as fractions.  All other numbers are computed as in a run.
-SMOOTH = {name: getattr(operator, name) for name in ("add", "sub", "mul", "truediv", "neg", "abs")} | {
-    "pow": _real_power
-}
+SMOOTH = {name: getattr(operator, name) for name in ("add", "sub", "mul", "truediv", "neg", "abs")}
+SMOOTH["pow"] = _real_power
 FUNCTIONS: dict[str, Callable[..., Any]] = {name: getattr(operator, name) for name in SIGNS} | SMOOTH
 FUNCTIONS |= {"round": round, "floor": math.floor, "ceil": math.ceil, "trunc": math.trunc}
 FUNCTIONS |= {"item": operator.getitem, "tuple": lambda *items: items}

@@ -158,7 +158,7 @@ def best_groups(times: Sequence[Any], sizes: Sequence[Any], groups: int, encode:
     """Try all cuts into this number of groups, and return the best.  In a tie the first wins.
 
     >>> best_groups([1, 1, 1], [1, 1, 1], 2, affine(0, 0), affine(0, 1))
-    Plan(seconds=5, cuts=(1,), evaluated=2)
+    Grouping(seconds=5, cuts=(1,), evaluated=2)
     """
     _check(times, sizes)
     if not 1 <= groups <= len(times):

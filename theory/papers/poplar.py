@@ -63,7 +63,7 @@ def sweep(curves: Sequence[Curve], gbs: int, per_step: Any = 0) -> MicroBatches:
     Errors: UsageError for empty curves, times that are not positive, gbs < 1.
 
     >>> sweep([[1, 2, 3], [2, 4]], 4)
-    Plan(seconds=3, steps=1, batches=(3, 1))
+    MicroBatches(seconds=3, steps=1, batches=(3, 1))
     """
     require_batches(curves, gbs, per_step)
     best: MicroBatches | None = None
@@ -97,7 +97,7 @@ def proportional(speeds: Sequence[Any], gbs: Any) -> MicroBatches:
     This is optimal for linear times and enough memory.
 
     >>> proportional([Fraction(1), Fraction(3)], 8)
-    Plan(seconds=Fraction(2, 1), steps=1, batches=(Fraction(2, 1), Fraction(6, 1)))
+    MicroBatches(seconds=Fraction(2, 1), steps=1, batches=(Fraction(2, 1), Fraction(6, 1)))
     """
     for v in speeds:
         positive(v, "a speed")
@@ -121,7 +121,7 @@ def equal_finish(speeds: Sequence[Any], starts: Sequence[Any], gbs: Any) -> Micr
     A GPU gets nothing if its start-up a_i is at least lam.
 
     >>> equal_finish([1, 1], [Fraction(0), Fraction(3)], 1)
-    Plan(seconds=Fraction(1, 1), steps=1, batches=(Fraction(1, 1), 0))
+    MicroBatches(seconds=Fraction(1, 1), steps=1, batches=(Fraction(1, 1), 0))
     """
     if len(speeds) != len(starts):
         raise UsageError(f"speeds and starts must have the same length, not {len(speeds)} and {len(starts)}.")
