@@ -32,7 +32,7 @@ def law_of_theorem(theorem: Theorem, *, at_limits: bool = False) -> Law:
     ties = {one.name: one.high.expression for one in ranges if one.high and one.high.powers.keys() - {"L"}}
     hyper |= ties
     if any(value.has(symbol(STEP_SIZE)) for value in (*hyper.values(), *weights.values())):
-        raise Unsupported("a theorem in seconds for a method with another step size than gamma")
+        raise Unsupported("to time a theorem or hold it against runs, call the method's learning rate gamma")
     mask = theorem.problem.get("mask")
     letters = weights | ties | ({mask.name: symbol("delta")} if isinstance(mask, sp.Symbol) else {})
     conditions = (*_ranges(theorem), *_fixed_constants(theorem))
