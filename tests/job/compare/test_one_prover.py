@@ -74,6 +74,16 @@ def test_both_give_the_same_explanation():
         vr.Comparison.from_dict(result.to_dict()).explain()
 
 
+@pytest.mark.parametrize(("method", "differs"), [("gd", True), ("gd(lr=0.5/L)", False)])
+def test_an_explanation_says_if_its_bound_has_another_learning_rate(method, differs):
+    networks = {"latency": ["10ms", "1s"], "bandwidth": ["1Gbit/s", "10Gbit/s"]}
+    task = {"problem": "quadratic(n=4, d=4, mu=0.3)", "measure": "distance", "target": 0.05}
+    result = vr.compare(method, **task, **networks, jobs=1, engine="numpy")
+    for along_an_axis in (result, result.over_bandwidth):
+        (name,) = along_an_axis.explain()
+        assert ("for the bound at gamma=1 (the table's is at" in name) == differs
+
+
 def test_reading_a_comparison_starts_no_run_and_no_proof(monkeypatch, tmp_path):
     result = compared(vr.Experiment("gd", QUADRATIC.format(0), **TASK))
     monkeypatch.setattr("verify_rates.solvers._engine.run.run_on", None)

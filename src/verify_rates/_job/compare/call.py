@@ -347,9 +347,9 @@ def _assemble(entrants: Sequence[Entrant], results: Sequence[list[Study]], scope
     for index, axis in reversed(list(enumerate(scope.axes))):
         own = [with_experiments(studies[index], one, axis) for one, studies in zip(entrants, results, strict=True)]
         comparison = Comparison(axis.name, axis.values, network, own, comparison, dict(axis.fixed))
+        comparison = replace(comparison, _explain=Pending(partial(explain_bounds, entrants, own, axis), None))
     assert comparison is not None
-    explain = partial(explain_bounds, entrants, comparison.studies)
-    return replace(comparison, _explain=Pending(explain, None))
+    return comparison
 
 
 def _default_size(tasks: list[OpenQuestion]) -> str:

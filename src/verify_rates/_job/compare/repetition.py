@@ -4,6 +4,7 @@ import math
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from typing import cast
 
 from verify_rates._job.compare.answer.result import Pending, Point, Study
 from verify_rates._job.experiment.costs import Meter
@@ -63,7 +64,7 @@ def _require_repeatable(entrant: Entrant, *, has_arrived: bool = True) -> None:
         raise Unsupported(f"an experiment that repeats {entrant.label}: {reason}")
 
 
-def explain_bounds(entrants: Sequence[Entrant], studies: Sequence[Study]) -> Explanations:
+def explain_bounds(entrants: Sequence[Entrant], studies: Sequence[Study], axis: Axis) -> Explanations:
     """Return the explanations of ``guarantee``, at the values that each bound has on the middle network."""
     found, has_problems = Explanations(), len({study.problem for study in studies}) > 1
     for entrant, study in zip(entrants, studies, strict=True):
@@ -73,9 +74,12 @@ def explain_bounds(entrants: Sequence[Entrant], studies: Sequence[Study]) -> Exp
             if study.is_claim or entrant.control or not math.isfinite(point.bound):
                 raise Unsupported("no estimate of the causes, since guarantee has not proved its time")
             choice = {**point.settings, BATCHES: point.batches}
-            asked = with_own_values(entrant.experiment_at(entrant.scope.axes[0].links[middle], choice, point.gamma))
+            asked = with_own_values(entrant.experiment_at(axis.links[middle], choice, point.gamma))
             name += f" with {format_settings({**point.settings, 'accumulate': point.batches})}"
-            found[name] = guarantee(asked, covered_run=False).explain()
+            answer = guarantee(asked, covered_run=False)
+            if not math.isclose(rate := cast(float, answer.experiment.hyper["gamma"]), point.gamma):
+                name += f", for the bound at gamma={rate:.3g} (the table's is at {point.gamma:.3g})"
+            found[name] = answer.explain()
         except Unsupported as why:
             found.refusals[name] = str(why)
     return found
