@@ -131,7 +131,9 @@ def _require_failure(script: str) -> None:
 
 
 def _read_body(module: ModuleType) -> str:
-    return inspect.getsource(module).partition("import annotations\n")[2]
+    """Return its source without the docstring."""
+    source = inspect.getsource(module)
+    return "".join(source.splitlines(keepends=True)[ast.parse(source).body[0].end_lineno :])
 
 
 class _Copier:
