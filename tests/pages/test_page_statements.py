@@ -128,8 +128,11 @@ def test_a_bound_in_seconds_stands_beside_a_hard_function(slug):
     experiment = EXPERIMENTS[slug]
     study = study_of(experiment.our_bound or experiment.papers_bound, Stored(slug))
     hard = on_hard_functions(study)
-    assert re.search(r"On (a hard function|hard functions) with the problem's constants", page(slug))
-    for point, seconds in zip(study.points, hard.seconds, strict=True):
+    if slug in ("absolute_compression", "matcha"):  # no forced time is known for a threshold or for changing graphs
+        assert not hard and "We have no time on a hard function" in page(slug)
+        return
+    assert "On hard functions with the problem's constants" in page(slug)
+    for point, seconds in zip(study.points, hard, strict=True):
         assert point.tuned < seconds <= point.bound
 
 

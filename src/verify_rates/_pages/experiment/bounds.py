@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import NamedTuple
 
 from verify_rates._job.compare.answer.result import Study
 from verify_rates._job.pricing.number_formats import format_range
@@ -28,20 +27,6 @@ MADE_FOR_THE_BOUND = "This task is built from the bound's assumptions, but anoth
 FAR = 100  # a bound that ends this many times above the error is also compared with it in steps
 
 
-class Hard(NamedTuple):
-    """The seconds on hard functions with the problem's constants, for each network.
-
-    ``is_tuned`` tells exact errors at the best step size from runs at that of the bound.
-    """
-
-    seconds: list[float]
-    is_tuned: bool
-
-    @property
-    def label(self) -> str:
-        return "on hard functions, tuned" if self.is_tuned else "on a hard function, with the bound's step size"
-
-
 def papers_claim(contender: Contender) -> Claim:
     """The claim that is drawn as the paper's.  One that we recall or derive is refused."""
     claim = claims()[str(contender.asked["claim"])]
@@ -61,13 +46,10 @@ def study_of(contender: Contender, stored: Stored) -> Study:
     return study
 
 
-def on_hard_functions(study: Study) -> Hard | None:
-    """The lower edge of the worst case.  Where that is unknown, a stored study may have runs in its place."""
+def on_hard_functions(study: Study) -> list[float]:
+    """The seconds on each network at the best step size for them, which are the lower edge of the worst case."""
     forced = [point.forced for point in study.points]
-    if any(map(math.isfinite, forced)):
-        return Hard(forced, is_tuned=True)
-    of_runs = [point.hard for point in study.points]
-    return Hard(of_runs, is_tuned=False) if any(map(math.isfinite, of_runs)) else None
+    return forced if any(map(math.isfinite, forced)) else []
 
 
 def about_the_bounds(experiment: PaperExperiment, stored: Stored) -> str:
@@ -117,19 +99,17 @@ def _in_seconds(subject: str, study: Study) -> Iterator[str]:
     yield f"{subject} is {factor} times the simulated time, at the constants of the problem ({study.problem})."
     yield from _on_the_measure(study)
     yield from _on_hard(study)
-    if (hard := on_hard_functions(study)) and (slack := _ratios(bounds, hard.seconds)):
+    if (hard := on_hard_functions(study)) and (slack := _ratios(bounds, hard)):
         yield f"The bound is {format_range(slack, rough)} times that time, so it is loose by about that factor at most."
-        yield f"The rest of the gap is due to {join_with_and(list(_causes(study, hard)))}."
+        yield f"The rest of the gap is due to {join_with_and(list(_causes(study)))}."
     yield from (f"{remark}." for remark in remarks_of(study))
 
 
-def _causes(study: Study, hard: Hard) -> Iterator[str]:
+def _causes(study: Study) -> Iterator[str]:
     """What the runs on the data have, and the hard functions have not."""
     yield "the easier data"
-    if not hard.is_tuned:
-        yield "the tuned step size"
     if study.compressor:
-        yield "the real compressor" if hard.is_tuned else "the real messages"
+        yield "the real compressor"
     if study.accuracy != study.bound_accuracy:
         yield "the other measure"
 
@@ -143,15 +123,12 @@ def _on_the_measure(study: Study) -> Iterator[str]:
 
 def _on_hard(study: Study) -> Iterator[str]:
     hard = on_hard_functions(study)
-    if hard is None:
+    if not hard:
         yield "We have no time on a hard function, so the bound may be loose, or this task may be easy."
         return
-    factor = format_range(_ratios(hard.seconds, [point.tuned for point in study.points]), rough)
-    if hard.is_tuned:
-        adversary = " and an adversary as the compressor" if study.compressor else ""
-        where = f"On hard functions with the problem's constants{adversary}, and at the best step size for them"
-    else:
-        where = "On a hard function with the problem's constants, and at the bound's step size"
+    factor = format_range(_ratios(hard, [point.tuned for point in study.points]), rough)
+    adversary = " and an adversary as the compressor" if study.compressor else ""
+    where = f"On hard functions with the problem's constants{adversary}, and at the best step size for them"
     yield f"{where}, the method needs {factor} times the simulated time."
 
 

@@ -132,7 +132,7 @@ def _bounds(group: Sequence[Contender], experiment: PaperExperiment, stored: Sto
             axes.plot(places, seconds, color="black", label="our bound")
     (study,) = result.studies
     if hard := on_hard_functions(study):
-        axes.plot(places, hard.seconds, color=COLOURS[1], marker=MARKERS[1], markersize=4, label=hard.label)
+        axes.plot(places, hard, color=COLOURS[1], marker=MARKERS[1], markersize=4, label="on hard functions, tuned")
     _runs(axes, places, study.points, (COLOURS[0], MARKERS[0]), "on the data, tuned")
     axes.set_xticks(places, [format_quantity(result.axis, value) for value in result.values])
     axes.set(xlabel=result.axis, ylabel="simulated time to target (s)", title=f"The worst case of {group[0].title}")
