@@ -20,6 +20,7 @@ from verify_rates.problems._data.text import MANUAL
 from verify_rates.theory.claims import ORIGINS, OWN, claims, collect
 
 DOCS = Path(__file__).resolve().parents[2] / "docs"
+WITHOUT_FORCED_TIME = ("absolute_compression", "matcha")  # none is known for a threshold, or for changing graphs
 EXPERIMENTS = {slug: module.EXPERIMENT for slug, module in paper_modules().items() if hasattr(module, "EXPERIMENT")}
 GAIN = re.compile(r"\| ([\d.,]+) \(([\d.,]+) to ([\d.,]+|∞)\), (faster|slower|a tie|undecided)")
 ON_LANGUAGE = {
@@ -128,7 +129,7 @@ def test_a_bound_in_seconds_stands_beside_a_hard_function(slug):
     experiment = EXPERIMENTS[slug]
     study = study_of(experiment.our_bound or experiment.papers_bound, Stored(slug))
     hard = on_hard_functions(study)
-    if slug in ("absolute_compression", "matcha"):  # no forced time is known for a threshold or for changing graphs
+    if slug in WITHOUT_FORCED_TIME:
         assert not hard and "We have no time on a hard function" in page(slug)
         return
     assert "On hard functions with the problem's constants" in page(slug)
@@ -153,4 +154,5 @@ def test_the_figure_has_the_best_batches_with_their_intervals_and_the_hard_funct
                 assert [[place, time.point.tuned_low], [place, time.point.tuned_high]] in bars
     for axes in panels:
         labels = " ".join(line.get_label() for line in axes.lines)
-        assert ("hard function" in labels) == axes.get_title().startswith("The worst case")
+        has_hard_functions = axes.get_title().startswith("The worst case") and slug not in WITHOUT_FORCED_TIME
+        assert ("hard function" in labels) == has_hard_functions
