@@ -6,14 +6,13 @@
 
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
 
-with later():
+if TYPE_CHECKING:
     from verify_rates.checks.reports.report import Report
 
 
@@ -66,7 +65,7 @@ class ClaimItem(pytest.Item):
         super().__init__(**more)
         self.claim = claim
 
-    def _check(self, name: str) -> Report:
+    def _check(self, name: str) -> "Report":  # noqa: UP037  (the name exists only for the type checker)
         from verify_rates.checks import _pipeline as pipeline
 
         options = self.config.option
