@@ -120,7 +120,8 @@ def test_a_lucky_seed_does_not_pause_the_better_mean():
 
 
 def test_an_idle_key_competes_at_each_value():
-    runs = vr.simulate(NOISY, over={"method": ["sgd", "local_sgd"], "H": [1, 4]}, lr=0.1, seeds=1, sigma2=0)
+    methods = ["sgd(lr=0.15)", "local_sgd(lr=0.1)"]  # at one learning rate, only rounding would tell them apart at H=1
+    runs = vr.simulate(NOISY, over={"method": methods, "H": [1, 4]}, seeds=1, sigma2=0)
     assert list(runs.best("method")) == ["H=-", "H=4"]
 
 
