@@ -85,7 +85,10 @@ def test_no_option_is_ignored_or_explodes(name):
                 yield f"{scheduler} explodes to {largest:.3g}"
 
     needs_two = name in CORRECT_DRIFT.split() or name.startswith("resource_")
-    assert not any(on_ranks(2, lambda rank: list(faults(rank))) if needs_two else [list(faults(0))])
+    of_ranks = on_ranks(2, lambda rank: list(faults(rank))) if needs_two else [list(faults(0))]
+    # 0/1 Adam divides a message with old residuals by the learning rate, which is almost 0 just before a restart.
+    expected = ["restarts explodes"] if name == "zero_one_adam" else []
+    assert all([fault.partition(" to ")[0] for fault in of_rank] == expected for of_rank in of_ranks)
 
 
 @pytest.mark.parametrize("decoupled", [None, False, True])

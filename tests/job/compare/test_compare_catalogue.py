@@ -23,10 +23,10 @@ ALWAYS = {"local_sgd", "one_bit_adam", "scaffnew", "diana"}  # of the others, ev
 
 
 def compared():
-    """Those that run on one smooth function, with their usual values."""
+    """Those that run on one smooth function, with their usual values.  An exact proximal step has no seconds."""
     for name, method in methods().items():
         with suppress(vr.UsageError):
-            if method.program.ours and method_on(name).operations.isdisjoint({"grad_of", "prox_of"}):
+            if method.program.ours and method_on(name).operations.isdisjoint({"grad_of", "prox", "prox_of"}):
                 yield name
 
 
@@ -60,6 +60,12 @@ def renamed(method):
 
     declared = {"usual": with_new_names(method.usual), "tuned": with_new_names(method.tuned)}
     return replace(method, name="copy", step=step, hyper=hyper, rounds=rounds, **declared)
+
+
+@pytest.mark.parametrize("name", ["feddyn", "fedprox", "fedsplit"])
+def test_an_exact_proximal_step_is_refused(name):
+    with pytest.raises(vr.Unsupported, match="unknown number of passes"):
+        vr.compare(name, **ASKED)
 
 
 @pytest.mark.thinned(8)

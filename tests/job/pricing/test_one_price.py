@@ -56,6 +56,7 @@ def test_a_comparison_a_plot_and_a_time_line_agree_on_a_random_network(name, col
         choice = entrant.mildest | ({"tau": 2} if name in ("dd_ef_sgd", "co2") else {})
     except vr.Unsupported as refusal:
         reason = "talk to one server" if "stale" in entrant.operations else "its route is not known"
+        reason = "tosses a shared coin" if name == "tamuna" and collective == "dedicated_servers" else reason
         assert collective and reason in str(refusal)
         return
     hyper, graph = hyper_parameters(entrant.complete(choice)), entrant.worker_options
@@ -63,7 +64,9 @@ def test_a_comparison_a_plot_and_a_time_line_agree_on_a_random_network(name, col
     timed = vr.expected_time if "chance" in entrant.operations else vr.timeline
     if entrant.operations & EXCHANGES == {"gossip"}:  # a race may have rivals that use it, but a time line not
         model = model | {"collective": None}
-    line = timed(name, hyper, n=4, compressor=large, **model, **link, **graph)
+    # PowerSGD costs the share that its runs send, and their model has 16 entries.
+    as_run = {"size": 4 * 16, "bandwidth": 32 * 16 / transfer} if name == "powersgd" else {}
+    line = timed(name, hyper, n=4, compressor=large, **model | link | as_run, **graph)
 
     assert entrant.costs.seconds_per_step(scope.links[0], choice) == pytest.approx(line.seconds_per_step)
     run = vr.simulate(name, PROBLEM, {**hyper, "gamma": 1e-3}, steps=3, compressor=small, engine="numpy", **graph)
