@@ -50,6 +50,11 @@ def answer_or_none(function, experiment):
 def test_the_three_laws(name, tmp_path):
     asked, line = drawn(name)
     runs = vr.simulate(asked)
+    if name in ("feddyn", "fedprox", "fedsplit"):  # an exact proximal step has rounds, but no seconds
+        with pytest.raises(vr.Unsupported, match="unknown number of passes"):
+            vr.guarantee(runs.experiment)
+        assert vr.guarantee(asked.replace(network=None), covered_run=False).verdict != "contradicted"
+        return
     checked = vr.guarantee(runs.experiment, covered_run=False)
     times = runs.time_to()
     assert vr.simulate(checked.experiment).time_to() == times
