@@ -112,7 +112,7 @@ class CudaLoop(Loop):
                 in_use.append(entries := entries if vector.is_repeated else entries.contiguous())
                 addresses[:, k] = entries.data_ptr() + starts * (entries.stride(0) * entries.itemsize)
             else:
-                in_use += (of_pieces := list(map(cast(Reader, entries), self.pieces)))
+                in_use += (of_pieces := cast(Reader, entries)(self.pieces))
                 addresses[:, k] = list(map(Tensor.data_ptr, of_pieces))
 
         tables = upload(addresses, device), upload(self._numbers_by_group(), device)

@@ -102,8 +102,9 @@ class Loop(ABC):
 
     def _place(self, vector: Term) -> int:
         """The old and the new weights are one argument, since a loop over arrays that overlap is not vectorised."""
+        is_read = callable(vector.source)  # a comparison with a tensor is slow
         for k, known in enumerate(self.vectors):
-            if known is vector or (callable(known.source) and known.source == vector.source):
+            if known is vector or (is_read and callable(known.source) and known.source == vector.source):
                 return k
         self.vectors.append(vector)
         return len(self.vectors) - 1
@@ -164,7 +165,7 @@ def _array_reader(source: Tensor | Reader) -> Callable[[Piece], np.ndarray]:
     if isinstance(source, Tensor):
         array = source.contiguous().numpy()
         return lambda piece: array[piece.in_vector]
-    return lambda piece: source(piece).numpy().ravel()
+    return lambda piece: source([piece])[0].numpy().ravel()
 
 
 @register_jitable
