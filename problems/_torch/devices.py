@@ -1,13 +1,14 @@
 """What differs between a CPU and a GPU: the memory of a pass, the arithmetic, and the cost of reading a number."""
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from operator import attrgetter
 
 from verify_rates._support.lazy_imports import later
 
 with later():
     import torch
+    from torch.nn.attention import SDPBackend, sdpa_kernel
 
 SMALL = 2**25  # bytes that the results of a pass may have together; any machine has them to spare
 PASSES_IN_A_GPU = 16  # the backward pass, the weights and the method's state need memory too
@@ -60,3 +61,8 @@ def all_digits(device: torch.device) -> Iterator[None]:
     finally:
         for one in rounding:
             one.fp32_precision = "tf32"
+
+
+def plain_attention(device: torch.device) -> AbstractContextManager[object]:
+    """The fused kernels of attention fail under vmap."""
+    return nullcontext() if device.type == "cpu" else sdpa_kernel(SDPBackend.MATH)

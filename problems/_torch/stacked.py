@@ -1,14 +1,13 @@
 """The gradients of many models, each on a batch of its own, and the losses of many models.
 
 On a small model, and on most models on a GPU, PyTorch spends its time on calls.  ``torch.vmap`` runs the module once,
-with each model's weights on that model's batch.  It is used only for a module that it is seen to handle, and only where
-``models_in_a_pass`` expects a gain.  Everything else takes a plain loop.
+with each model's weights on that model's batch.  It is used only for a module that passes ``stacking_trial``, and only
+where ``models_in_a_pass`` expects a gain.  Everything else takes a plain loop.
 """
 
 import math
-import warnings
 import zlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from contextlib import nullcontext, suppress
 from typing import NamedTuple, Self, cast
 
@@ -18,16 +17,14 @@ from verify_rates._support.lazy_imports import later
 from verify_rates.problems._torch.batch_formats import Call
 from verify_rates.problems._torch.call_recorder import Divisors, empty_means_as_zero, watched
 from verify_rates.problems._torch.data import Samples
-from verify_rates.problems._torch.devices import Number, room_on, widest_float
+from verify_rates.problems._torch.devices import Number, plain_attention, room_on, widest_float
 from verify_rates.problems._torch.model import Model, loss_in
-from verify_rates.problems._torch.nested_tensors import mapped, tensors_in
-from verify_rates.problems._torch.pool import Pool, are_alike
+from verify_rates.problems._torch.nested_tensors import mapped
+from verify_rates.problems._torch.pool import Pool
 from verify_rates.problems._torch.random_state import SEEDS, seed_torch
-from verify_rates.problems._torch.trial import agree, nearby
 
 with later():
     import torch
-    from torch import nn
 
     from verify_rates.solvers._engine.torch_arrays import upload
 
@@ -37,7 +34,6 @@ MOST_WEIGHTS, MOST_WORKERS = 2**14, 64
 BUSY_GPU = 2**27  # bytes of a pass's weights and results, from which on it keeps a GPU busy by itself
 MOST_MODELS = 32  # whose losses one pass computes
 SHARE_OF_ROWS = 8  # that pass takes one in so many of the rows that fit into a plain one
-PLAIN_EMBEDDING = {"padding_idx": None, "max_norm": None, "scale_grad_by_freq": False, "sparse": False}
 
 
 class Batches(NamedTuple):
@@ -108,10 +104,10 @@ def _write_pass(
     """Write the gradients at these places, and return which of them the loop must take again."""
     if places[-1] - places[0] == len(places) - 1:
         span = slice(places[0], places[-1] + 1)
-        found = _one_pass(model, pool, points[span], batches.at(span), out[span])
+        _, found = one_pass(model, pool, points[span], batches.at(span), out[span])
     else:
         index = upload(places, points.device)
-        found = _one_pass(model, pool, points.index_select(0, index), batches.at(places))
+        _, found = one_pass(model, pool, points.index_select(0, index), batches.at(places))
         out.index_copy_(0, index, found)
     # A batch whose targets are all ignored gets NaN here, but 0 in the loop.  A GPU would have to wait for this test.
     return found.is_cpu and ~np.isfinite(found.numpy()).all(axis=1)
@@ -144,13 +140,14 @@ def _call_with(model: Model, weights: Sequence[torch.Tensor], call: Call) -> obj
         if tensor in stand_ins
     }
     tensors = cast("dict[str, torch.Tensor]", by_name)  # it takes None too
-    return torch.func.functional_call(model.module, tensors, tuple(call.inputs), call.named, tie_weights=False)
+    with plain_attention(model.device):
+        return torch.func.functional_call(model.module, tensors, tuple(call.inputs), call.named, tie_weights=False)
 
 
-def _one_pass(
+def one_pass(
     model: Model, pool: Pool, points: torch.Tensor, batches: Batches, out: torch.Tensor | None = None
-) -> torch.Tensor:
-    """Return the gradients on batches of one length."""
+) -> tuple[torch.Tensor, torch.Tensor]:
+    """Return the losses and the gradients on batches of one length."""
     first, weights = pool.clients[0], _stacked_weights(model, points)
     rows = batches.rows[:, model.enough(np.arange(batches.counts[0]))]
     columns = [upload(column, model.device) for column in pool.take(batches.workers, rows)]
@@ -170,7 +167,8 @@ def _one_pass(
     factors = 1 + 0 * losses.detach()  # a loss that is not finite shall spoil its gradient
     gradients = torch.autograd.grad(losses, weights, factors, materialize_grads=True)
     out = torch.empty_like(points) if out is None else out
-    return torch.cat([gradient.reshape(len(points), -1) for gradient in gradients], dim=1, out=out)
+    torch.cat([gradient.reshape(len(points), -1) for gradient in gradients], dim=1, out=out)
+    return losses.detach().ravel(), out
 
 
 def stacked_losses(model: Model, samples: Samples, points: torch.Tensor) -> torch.Tensor:
@@ -222,101 +220,3 @@ def _losses_on(
             return loss_in(samples.name, model.loss, outputs, call)
 
     return torch.vmap(loss_of)(weights).ravel(), divisors.count(len(rows))
-
-
-# --- the trials ---
-
-
-def try_stacking(model: Model, clients: Sequence[Samples]) -> None:
-    """Note in the model's passes whether one pass for many workers pays, and gives what the loop gives."""
-    if models_in_a_pass(model) < FEWEST_ON_A_GPU or model.passes.seeds_python or any(model.hooks):
-        return
-    if model.hides_weights or not are_alike(clients) or not all(map(_is_plain, model.module.modules())):
-        return
-    if _treats_some_tokens_apart(model, clients[0]):
-        return
-    pool = Pool([clients[i % len(clients)] for i in range(min(FEWEST_WORKERS, models_in_a_pass(model)))])
-    plain = model.passes
-    if _agrees_with_loop(model, pool, dropout=True):
-        model.passes = plain._replace(stacks=True)
-    # vmap draws other masks than the loop.  On a CPU the gain is too small to give up the numbers of a single run.
-    elif model.device.type != "cpu" and _draws(model, clients[0]) and _agrees_with_loop(model, pool, dropout=False):
-        model.passes = plain._replace(stacks=True, draws=True)
-        if not np.isfinite(_tried_pass(model, pool, dropout=True)[-1]).all():
-            model.passes = plain
-
-
-def _draws(model: Model, samples: Samples) -> bool:
-    """Whether the seed changes the loss in training."""
-    model.load(nearby(model))
-    model.set_mode(dropout=True, batch_statistics=True)
-    rows = samples.drawn(np.random.default_rng(0).random(model.batch))
-    return len({model.loss_of(samples, rows, seed).item() for seed in range(2)}) > 1
-
-
-def _is_plain(layer: nn.Module) -> bool:
-    """A hook, or a layer that keeps its results, would hold tensors that are valid only inside vmap."""
-    own = {name: value for name, value in vars(layer).items() if name not in ("_parameters", "_buffers")}
-    has_hooks = any(value for name, value in own.items() if name.endswith("_hooks"))
-    return not (has_hooks or tensors_in(own))
-
-
-def _treats_some_tokens_apart(model: Model, samples: Samples) -> bool:
-    """Whether a pass looks up an embedding with an option that acts only on some tokens, as ``padding_idx`` does.
-
-    vmap joins the tables of all workers, and a trial on a few batches may meet no such token.
-    """
-    has_option: list[bool] = []
-
-    def note(function: object, args: Sequence[object], named: Mapping[str, object], result: object) -> None:
-        if getattr(function, "__name__", "") in ("embedding", "embedding_bag"):
-            is_plain = all(named.get(option, ...) is default for option, default in PLAIN_EMBEDDING.items())
-            has_option.append(not is_plain)
-
-    model.set_mode(dropout=True, batch_statistics=True)
-    with watched(note):
-        model.loss_of(samples, samples.drawn(np.random.default_rng(0).random(model.batch)), 0)
-    return any(has_option)
-
-
-def _tried_pass(model: Model, pool: Pool, *, dropout: bool) -> tuple[torch.Tensor, Batches, np.ndarray]:
-    """Return a point and a batch for each client, and their gradients from one pass; NaN if it fails."""
-    workers = np.arange(len(pool.clients))
-    points = upload(np.array([nearby(model, seed) for seed in range(len(workers))]), model.device)
-    uniform = np.array([np.random.default_rng(seed).random(model.batch + 1) for seed in workers])
-    batches = Batches.drawn(pool, workers, uniform)
-    model.set_mode(dropout=dropout, batch_statistics=True)
-    # A penalty may read the module's own weights, which this pass does not set.  With NaN, even a tiny one shows.
-    model.load(torch.full_like(points[0], math.nan))
-    try:
-        with warnings.catch_warnings():
-            warnings.simplefilter("error")  # such as that of an operation which vmap runs in a loop
-            return points, batches, _one_pass(model, pool, points, batches).numpy(force=True)
-    except Exception:  # a user's module may fail in any way under vmap
-        return points, batches, np.full(points.shape, math.nan)
-
-
-def _agrees_with_loop(model: Model, pool: Pool, *, dropout: bool) -> bool:
-    """vmap itself refuses a module that draws, as dropout does, or that branches on its data."""
-    points, batches, stacked = _tried_pass(model, pool, dropout=dropout)
-    expected = np.empty_like(stacked)
-    for samples, point, rows, out in zip(pool.clients, points, batches.rows, expected, strict=True):
-        model.load(point)
-        model.add_gradient(model.loss_of(samples, rows, seed=0), 1.0, out, is_first=True)
-    return bool(np.isfinite(stacked).all()) and agree(model, stacked, expected)
-
-
-def may_stack_losses(model: Model, samples: Samples) -> bool:
-    """Whether one pass for many models gives what the loop gives."""
-    if not (model.passes.stacks and model.passes.is_separable) or model.norms:
-        return False
-    points = np.array([nearby(model, seed) for seed in range(2)])
-    model.load(np.full_like(points[0], math.nan))  # as for the gradients
-    with warnings.catch_warnings():
-        warnings.simplefilter("error")
-        stacked = stacked_losses(model, samples, upload(points, model.device)).numpy(force=True)
-    expected = []
-    for point in points:
-        model.load(point)
-        expected.append(float(model.training_loss(samples)))
-    return bool(np.isfinite(stacked).all()) and agree(model, stacked, np.array(expected))

@@ -12,7 +12,7 @@ import numpy as np
 import pytest
 
 import verify_rates as vr
-from verify_rates.problems._torch import devices, stacked
+from verify_rates.problems._torch import devices, stacked, stacking_trial
 from verify_rates.problems.base import FAMILIES
 from verify_rates.solvers._engine.arrays import to_host
 from verify_rates.solvers._engine.batch import array_stepper, layout
@@ -158,6 +158,59 @@ def test_a_batch_of_ignored_targets_has_the_gradient_0_on_a_device_too(in_own_pr
     on_cpu, on_device = in_own_process(with_ignored_targets)
     assert on_device[0, :, 2].any() and not on_device[1, :, 2].any()
     np.testing.assert_allclose(on_device, on_cpu, **ROUNDING)
+
+
+def shares_a_pass(make, *arguments):
+    torch.manual_seed(0)
+    module, loss, data, batch = make(*arguments)
+    return vr.torch_problem(module.to(second_device()), loss, data, n=6, batch=batch).model.passes.stacks
+
+
+def cnn_of_the_paper():
+    from federated_images import cnn
+
+    return cnn(), nn.CrossEntropyLoss(), (torch.rand(600, 1, 28, 28), torch.randint(10, (600,))), 50
+
+
+class Attention(nn.Linear):
+    def forward(self, x):
+        heads = super().forward(x).unflatten(-1, (2, 8)).transpose(1, 2)
+        return nn.functional.scaled_dot_product_attention(heads, heads, heads, is_causal=True).mean((1, 2))
+
+
+def attention(tokens):
+    return Attention(2, 16), nn.CrossEntropyLoss(), (torch.randn(12, tokens, 2), torch.randint(8, (12,))), 2
+
+
+def test_a_network_with_many_kinks_shares_a_pass_on_a_gpu(in_own_process):
+    if not torch.cuda.device_count():
+        pytest.skip("needs a GPU")
+    assert in_own_process(shares_a_pass, cnn_of_the_paper)
+
+
+def with_little_room(tokens):
+    with mock.patch.object(stacked, "BUSY_GPU", 2**18):
+        return shares_a_pass(attention, tokens)
+
+
+def test_attention_shares_a_pass_on_a_device_unless_its_scores_are_large(in_own_process):
+    assert in_own_process(with_little_room, 8)
+    assert not in_own_process(with_little_room, 256)
+
+
+def with_a_changed_pass(share_of_losses, share_of_gradients):
+    def changed(*arguments):
+        losses, gradients = stacked.one_pass(*arguments)
+        return (1 + share_of_losses) * losses, (1 + share_of_gradients) * gradients
+
+    with mock.patch.object(stacking_trial, "one_pass", changed):
+        return [problem_of("linear", device).model.passes.stacks for device in ("cpu", second_device())]
+
+
+def test_a_device_may_round_a_gradient_otherwise_but_only_at_the_same_loss(in_own_process):
+    assert in_own_process(with_a_changed_pass, 0, 1e-3) == [False, True]
+    assert in_own_process(with_a_changed_pass, 1e-3, 1e-3) == [False, False]
+    assert in_own_process(with_a_changed_pass, 0, 0.03) == [False, False]
 
 
 # --- whole runs ---
