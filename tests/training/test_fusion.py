@@ -222,6 +222,18 @@ def test_parameters_with_a_common_entry_are_refused(view):
         vr.torch_optimizer("gd", map(torch.nn.Parameter, [v, view(v)]), {"lr": 0.1})
 
 
+def test_a_gradient_may_become_another_weight_in_the_middle_of_a_run():
+    a, b = (torch.full((4,), value, requires_grad=True) for value in (3.0, 5.0))
+    opt = vr.torch_optimizer("gd", [a, b], {"lr": 0.5})
+    a.grad, b.grad = torch.ones(4), torch.ones(4)
+    for _ in range(2):
+        opt.step()
+    for _ in range(2):
+        a.grad, b.grad = b.detach(), a.detach()  # those of the loss <a, b>
+        opt.step()
+    assert (a == -1.5).all() and (b == 3).all()
+
+
 def test_parameters_may_interleave():
     v = torch.ones(4, 6)
     halves = list(map(torch.nn.Parameter, v.chunk(2, dim=1)))
