@@ -224,7 +224,7 @@ def test_parameters_with_a_common_entry_are_refused(view):
 
 def test_a_gradient_may_become_another_weight_in_the_middle_of_a_run():
     a, b = (torch.full((4,), value, requires_grad=True) for value in (3.0, 5.0))
-    opt = vr.torch_optimizer("gd", [a, b], {"lr": 0.5})
+    opt = vr.torch_optimizer("local_sgd", [a, b], {"lr": 0.5, "H": 9})
     a.grad, b.grad = torch.ones(4), torch.ones(4)
     for _ in range(2):
         opt.step()
