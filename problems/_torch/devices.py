@@ -1,7 +1,7 @@
 """What differs between a CPU and a GPU: the memory of a pass, the arithmetic, and the cost of reading a number."""
 
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import contextmanager
 from operator import attrgetter
 
 from verify_rates._support.lazy_imports import later
@@ -63,6 +63,16 @@ def all_digits(device: torch.device) -> Iterator[None]:
             one.fp32_precision = "tf32"
 
 
-def plain_attention(device: torch.device) -> AbstractContextManager[object]:
-    """The fused kernels of attention fail under vmap."""
-    return nullcontext() if device.type == "cpu" else sdpa_kernel(SDPBackend.MATH)
+@contextmanager
+def plain_attention(device: torch.device) -> Iterator[None]:
+    """The fused kernels of attention fail under vmap, and so does the fast path of its layers in evaluation mode."""
+    if device.type == "cpu":
+        yield
+        return
+    before = torch.backends.mha.get_fastpath_enabled()
+    torch.backends.mha.set_fastpath_enabled(False)
+    try:
+        with sdpa_kernel(SDPBackend.MATH):
+            yield
+    finally:
+        torch.backends.mha.set_fastpath_enabled(before)

@@ -124,7 +124,7 @@ def _stacked_weights(model: Model, points: torch.Tensor) -> list[torch.Tensor]:
     return [piece.view(len(points), *like.shape).to(like.dtype).requires_grad_() for piece, like in pairs]
 
 
-def _call_with(model: Model, weights: Sequence[torch.Tensor], call: Call) -> object:
+def call_with(model: Model, weights: Sequence[torch.Tensor], call: Call) -> object:
     """Call the module with these tensors in place of its trained weights.
 
     Each layer is named once.  If PyTorch tied the weights itself, it would swap those of a layer with two names twice,
@@ -157,7 +157,7 @@ def one_pass(
         remaining = iter(tensors)
         call = first.form.call(first.name, mapped(lambda _: next(remaining), first.columns), model.device)
         with guard() if model.passes.divides_inside else nullcontext():
-            outputs = _call_with(model, own_weights, call)
+            outputs = call_with(model, own_weights, call)
         with guard():
             return loss_in(first.name, model.loss, outputs, call)
 
@@ -215,7 +215,7 @@ def _losses_on(
 
     def loss_of(own_weights: list[torch.Tensor]) -> torch.Tensor:
         with watched(divisors if model.passes.divides_inside else None):
-            outputs = _call_with(model, own_weights, call)
+            outputs = call_with(model, own_weights, call)
         with watched(divisors):
             return loss_in(samples.name, model.loss, outputs, call)
 

@@ -13,13 +13,14 @@ from verify_rates.errors import UsageError
 from verify_rates.problems._torch.call_recorder import watched
 from verify_rates.problems._torch.data import Samples
 from verify_rates.problems._torch.devices import plain_attention
-from verify_rates.problems._torch.model import Model
+from verify_rates.problems._torch.model import Model, loss_in
 from verify_rates.problems._torch.nested_tensors import tensors_in
 from verify_rates.problems._torch.pool import Pool, are_alike
 from verify_rates.problems._torch.stacked import (
     FEWEST_ON_A_GPU,
     FEWEST_WORKERS,
     Batches,
+    call_with,
     models_in_a_pass,
     one_pass,
     stacked_losses,
@@ -34,7 +35,8 @@ with later():
 
 KINKS = 0.01  # the share of a gradient that may change where rounding flips a ReLU or the winner of a pooling
 PLAIN_EMBEDDING = {"padding_idx": None, "max_norm": None, "scale_grad_by_freq": False, "sparse": False}
-OF_THE_GRAPH = ("requires_grad", "grad_fn", "is_leaf")  # a tensor under vmap has these as if it had no gradient
+OF_THE_GRAPH = {"requires_grad", "grad_fn", "is_leaf", "register_hook"}  # under vmap no tensor seems to have a gradient
+OF_THE_FORMAT = {"device", "dtype", "shape", "size", "numel", "dim", "ndim"}
 
 
 def try_stacking(model: Model, clients: Sequence[Samples]) -> None:
@@ -79,23 +81,33 @@ def _any_rows(model: Model, samples: Samples) -> np.ndarray:
 
 
 def _may_differ_later(model: Model, samples: Samples) -> bool:
-    """Whether a pass does something that vmap gets wrong, but perhaps on none of the trial's few batches.
-
-    vmap joins the embeddings of all workers, and so spoils an option for some tokens, such as ``padding_idx``.
-    It also skips ``if x.requires_grad: x.register_hook(clip)``.
-    """
-    differs: list[bool] = []
+    """Whether a pass does something that a shared one gets wrong, but perhaps not on the trial's batches and points."""
+    own_weights, differs = set(model.weights), []
 
     def note(function: object, args: Sequence[object], named: Mapping[str, object], result: object) -> None:
-        if getattr(function, "__name__", "") in ("embedding", "embedding_bag"):
+        name, inputs = _name_of(function), tensors_in([args, named])
+        if name in ("embedding", "embedding_bag"):  # vmap joins the tables, which spoils an option for some tokens
             differs.extend(named.get(option, ...) is not default for option, default in PLAIN_EMBEDDING.items())
-        attribute = getattr(function, "__self__", None)
-        differs.append(any(attribute is getattr(torch.Tensor, name) for name in OF_THE_GRAPH))
+        elif name in OF_THE_GRAPH:  # as in ``if x.requires_grad: x.register_hook(clip)``
+            differs.append(inputs[0].requires_grad)
+        elif name not in OF_THE_FORMAT:  # a penalty may read the module's own weights, which that pass does not set
+            differs.append(not own_weights.isdisjoint(inputs))
 
     model.set_mode(dropout=True, batch_statistics=True)
-    with watched(note):
-        model.loss_of(samples, _any_rows(model, samples), 0)
+    call = samples.form.call(samples.name, samples.take(_any_rows(model, samples)), model.device)
+    stand_ins = [weight.detach().requires_grad_() for weight in model.weights]
+    try:
+        with watched(note):
+            loss_in(samples.name, model.loss, call_with(model, stand_ins, call), call)
+    except Exception:  # a user's module may fail in any way with other tensors as its weights
+        return True
     return any(differs)
+
+
+def _name_of(function: object) -> str:
+    """Return the name of a function of PyTorch, or that of the tensor's attribute which it reads."""
+    name = getattr(function, "__name__", "")
+    return getattr(getattr(function, "__self__", None), "__name__", "") if name == "__get__" else name
 
 
 def _saved_bytes(model: Model, samples: Samples) -> int:
@@ -122,8 +134,7 @@ def _tried_pass(model: Model, pool: Pool, *, dropout: bool) -> TriedPass:
     uniform = np.array([np.random.default_rng(seed).random(model.batch + 1) for seed in workers])
     batches = Batches.drawn(pool, workers, uniform)
     model.set_mode(dropout=dropout, batch_statistics=True)
-    # A penalty may read the module's own weights, which this pass does not set.  With NaN, even a tiny one shows.
-    model.load(torch.full_like(points[0], math.nan))
+    model.load(torch.full_like(points[0], math.nan))  # so that even a tiny term shows that reads a view of the weights
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("error")  # such as that of an operation which vmap runs in a loop
