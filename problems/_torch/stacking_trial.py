@@ -82,7 +82,8 @@ def _any_rows(model: Model, samples: Samples) -> np.ndarray:
 
 def _may_differ_later(model: Model, samples: Samples) -> bool:
     """Whether a pass does something that a shared one gets wrong, but perhaps not on the trial's batches and points."""
-    own_weights, differs = set(model.weights), []
+    own_weights = set(model.weights)
+    differs: list[bool] = []
 
     def note(function: object, args: Sequence[object], named: Mapping[str, object], result: object) -> None:
         name, inputs = _name_of(function), tensors_in([args, named])
