@@ -65,7 +65,7 @@ def all_digits(device: torch.device) -> Iterator[None]:
 
 @contextmanager
 def plain_attention(device: torch.device) -> Iterator[None]:
-    """The fused kernels of attention fail under vmap, and so does the fast path of its layers in evaluation mode."""
+    """vmap may lack a rule for the fused kernels of attention, and for the fast path of its layers in evaluation."""
     if device.type == "cpu":
         yield
         return

@@ -135,7 +135,7 @@ def _tried_pass(model: Model, pool: Pool, *, dropout: bool) -> TriedPass:
     uniform = np.array([np.random.default_rng(seed).random(model.batch + 1) for seed in workers])
     batches = Batches.drawn(pool, workers, uniform)
     model.set_mode(dropout=dropout, batch_statistics=True)
-    model.load(torch.full_like(points[0], math.nan))  # so that even a tiny term shows that reads a view of the weights
+    model.load(torch.full_like(points[0], math.nan))  # this exposes any term that reads a view of the weights
     try:
         with warnings.catch_warnings():
             warnings.simplefilter("error")  # such as that of an operation which vmap runs in a loop
