@@ -16,6 +16,8 @@ import time
 from fractions import Fraction
 from pathlib import Path
 
+from threadpoolctl import threadpool_info
+
 import verify_rates as vr
 from verify_rates.solvers.method import methods
 
@@ -62,6 +64,8 @@ ANALYSES = {
     "simulate": ("simulate", RUN),
 }
 ON_ARRAYS = ("timeline", "traffic", "simulate")
+# The rounding of BLAS moves these constants, mostly in the fourth digit, so their lines name its kernels.
+BY_PROCESSOR = {"sublinear"}
 
 
 class TooSlow(BaseException):
@@ -98,6 +102,11 @@ def ask(function, method, hyper, arguments):
     answer = getattr(vr, function)(method, *problem, hyper, **arguments)
     numbers = {name: float(number) for name, number in NUMBERS[function](answer).items() if number is not None}
     return {name: number for name, number in numbers.items() if math.isfinite(number)}
+
+
+def blas_kernels():
+    """The kind of processor that OpenBLAS has chosen its kernels for, such as "Haswell"."""
+    return next((one["architecture"] for one in threadpool_info() if one["internal_api"] == "openblas"), None)
 
 
 def hyper_of(method):
@@ -162,6 +171,8 @@ def record(path, analyses):
                 answer, seconds = timed(question)
                 if answer:
                     line = {"id": f"{analysis}-{name}", "question": question, "answer": answer, "seconds": seconds}
+                    if function in BY_PROCESSOR:
+                        line["kernels"] = blas_kernels()
                     print(json.dumps(line), file=file, flush=True)
 
 
