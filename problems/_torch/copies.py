@@ -8,12 +8,13 @@ globals and closures of their own that hold the parts of the copy.
 import copy
 import functools
 import inspect
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from types import CellType, FunctionType, MethodType
 from typing import NamedTuple, cast
 
 from verify_rates._support.lazy_imports import later
 from verify_rates.errors import UsageError
+from verify_rates.problems._torch.copied_values import CopiedValues, Table
 from verify_rates.solvers._tracing.side_effects import _is_filled, _names, of_library, reached
 from verify_rates.solvers._user_errors import called
 
@@ -29,6 +30,8 @@ class Copy(NamedTuple):
     module: nn.Module
     loss: Loss
     hooks: list[list[Hook]]  # on the gradient of each trained weight
+    values: CopiedValues
+    is_read: bool  # whether the loss or a hook names the module, in any of its branches
 
 
 def trained_weights(module: nn.Module) -> dict[str, nn.Parameter]:
@@ -63,13 +66,19 @@ def copy_of(module: nn.Module, loss: Loss) -> Copy:
     copier = _Copier(module, [loss, hooks])
     copied = called("copying the module", copy.deepcopy, module, copier.memo)
     called("copying the loss, which reads the module,", copier.fill_twins)
-    return Copy(copied, *called("copying the loss, which reads the module,", copier.rebound, (loss, hooks)))
+    copier.give_twins_to(copied)
+    rebound = functools.partial(called, "copying the loss, which reads the module,", copier.rebound)
+    own_loss, own_hooks = rebound(loss), [list(map(rebound, of_weight)) for of_weight in hooks]
+    return Copy(copied, own_loss, own_hooks, copier.values, bool(copier.twins) or copier.reads_module(loss))
+
+
+def _tables_of_hooks(layer: nn.Module) -> list[dict[str, object]]:
+    return [held for name, held in vars(layer).items() if name.endswith("_hooks") and isinstance(held, dict)]
 
 
 def functions_of(layer: nn.Module) -> list[object]:
     """The hooks of a layer, and the functions that it has as attributes."""
-    tables = [held for name, held in vars(layer).items() if name.endswith("_hooks") and isinstance(held, dict)]
-    hooks = [hook for table in tables for hook in table.values()]
+    hooks = [hook for table in _tables_of_hooks(layer) for hook in table.values()]
     return [*hooks, *filter(inspect.isfunction, vars(layer).values())]
 
 
@@ -83,6 +92,7 @@ class _Copier:
         self.originals: list[object] = []  # they stay alive, so that no other object gets their id
         self.globals: dict[int, dict[str, object]] = {}
         self.cells: dict[int, CellType] = {}
+        self.values = CopiedValues()
         slots = reached([callers, *map(functions_of, layers)])
         functions = list({id(slot.value): slot.value for slot in slots if type(slot.value) is FunctionType}.values())
         readers = [function for function in functions if self.reads_module(function)]
@@ -101,13 +111,25 @@ class _Copier:
 
     def fill_twins(self) -> None:
         for function, twin in self.twins.items():
-            for name in _names(function.__code__) & function.__globals__.keys():
-                twin.__globals__[name] = self.rebound(function.__globals__[name])
-            for cell in filter(_is_filled, function.__closure__ or ()):
-                self.cells[id(cell)].cell_contents = self.rebound(cell.cell_contents)
+            self._fill(function.__globals__, twin.__globals__, _names(function.__code__) & function.__globals__.keys())
+            for name, cell in zip(function.__code__.co_freevars, function.__closure__ or (), strict=True):
+                if _is_filled(cell):
+                    self.cells[id(cell)].cell_contents = self.rebound(cell.cell_contents)
+                    self.values.add_cell(name, cell, self.cells[id(cell)])
             twin.__defaults__ = self.rebound(function.__defaults__)
             twin.__kwdefaults__ = self.rebound(function.__kwdefaults__)
-            vars(twin).update(self.rebound(vars(function)))
+            self._fill(vars(function), vars(twin), vars(function))
+
+    def give_twins_to(self, copied: nn.Module) -> None:
+        """``copy.deepcopy`` does not look for a function in its memo."""
+        for layer in copied.modules():
+            for table in (vars(layer), *_tables_of_hooks(layer)):
+                table.update({key: self.twins.get(one, one) for key, one in table.items() if inspect.isfunction(one)})
+
+    def _fill[Key](self, theirs: Table[Key], ours: Table[Key], keys: Iterable[Key]) -> None:
+        for key in keys:
+            ours[key] = self.rebound(theirs[key])
+            self.values.add_item(theirs, ours, key)
 
     def rebound[Value](self, value: Value) -> Value:
         """The value itself, unless it leads to the module."""
@@ -123,19 +145,19 @@ class _Copier:
         if isinstance(value, MethodType):
             return MethodType(self.rebound(value.__func__), self.rebound(value.__self__))
         if isinstance(value, functools.partial):
-            return functools.partial(
-                self.rebound(value.func), *self.rebound(value.args), **self.rebound(value.keywords)
-            )
+            bound = functools.partial(self.rebound(value.func), *self.rebound(value.args), **value.keywords)
+            self._fill(value.keywords, bound.keywords, value.keywords)
+            return bound
         if type(value) is tuple:
             return tuple(map(self.rebound, value))
         if not (isinstance(value, (list, dict)) or hasattr(value, "__dict__")):
             return copy.deepcopy(value, self.memo)
         remade = self.memo[id(value)] = copy.copy(value)
         if isinstance(remade, list):
-            remade[:] = map(self.rebound, remade)
+            self._fill(cast(Table[int], value), remade, range(len(remade)))
         else:
-            held = remade if isinstance(remade, dict) else vars(remade)
-            held.update({key: self.rebound(part) for key, part in held.items()})
+            theirs, ours = (one if isinstance(one, dict) else vars(one) for one in (value, remade))
+            self._fill(theirs, ours, theirs.keys() & ours.keys())
         return remade
 
 

@@ -10,7 +10,7 @@ from verify_rates.problems._finite_differences import measure_slope
 from verify_rates.problems._torch.copies import trained_weights
 from verify_rates.problems._torch.data import Samples
 from verify_rates.problems._torch.model import Model
-from verify_rates.problems._torch.trial import _formats, _rows, nearby, warn
+from verify_rates.problems._torch.trial import _formats, nearby, some_rows, warn
 
 with later():
     import torch
@@ -25,7 +25,7 @@ def warn_of_wrong_gradient(model: Model, samples: Samples) -> bool:
 
     That is no refusal, since a straight-through estimator differs on purpose.
     """
-    x, rows = nearby(model), _rows(samples, model.batch)
+    x, rows = nearby(model), some_rows(samples, model.batch)
     model.set_mode(dropout=True, batch_statistics=True)
     model.load(x)
     gradient = np.zeros_like(x)
@@ -53,7 +53,7 @@ def _describe_difference(
 ) -> str:
     """Move only these tensors.  Return an empty text if the two slopes agree."""
     places = np.r_[tuple(spans)]
-    rows, moved, own = _rows(samples, model.batch), x.copy(), gradient[places]
+    rows, moved, own = some_rows(samples, model.batch), x.copy(), gradient[places]
 
     def loss(entries: np.ndarray) -> float:
         moved[places] = entries

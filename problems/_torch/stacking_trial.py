@@ -25,7 +25,7 @@ from verify_rates.problems._torch.stacked import (
     one_pass,
     stacked_losses,
 )
-from verify_rates.problems._torch.trial import agree, nearby
+from verify_rates.problems._torch.trial import agree, nearby, some_rows
 
 with later():
     import torch
@@ -36,7 +36,6 @@ with later():
 KINKS = 0.01  # the share of a gradient that may change where rounding flips a ReLU or the winner of a pooling
 PLAIN_EMBEDDING = {"padding_idx": None, "max_norm": None, "scale_grad_by_freq": False, "sparse": False}
 OF_THE_GRAPH = {"requires_grad", "grad_fn", "is_leaf", "register_hook"}  # under vmap no tensor seems to have a gradient
-OF_THE_FORMAT = {"device", "dtype", "shape", "size", "numel", "dim", "ndim"}
 
 
 def try_stacking(model: Model, clients: Sequence[Samples]) -> None:
@@ -45,7 +44,7 @@ def try_stacking(model: Model, clients: Sequence[Samples]) -> None:
         return
     if model.hides_weights or not are_alike(clients) or not all(map(_is_plain, model.module.modules())):
         return
-    if _may_differ_later(model, clients[0]):
+    if model.is_read or _may_differ_later(model, clients[0]):
         return
     if model.device.type != "cpu":
         model.passes = model.passes._replace(size=max(model.passes.size, _saved_bytes(model, clients[0])))
@@ -66,7 +65,7 @@ def _draws(model: Model, samples: Samples) -> bool:
     """Whether the seed changes the loss in training."""
     model.load(nearby(model))
     model.set_mode(dropout=True, batch_statistics=True)
-    return len({model.loss_of(samples, _any_rows(model, samples), seed).item() for seed in range(2)}) > 1
+    return len({model.loss_of(samples, some_rows(samples, model.batch), seed).item() for seed in range(2)}) > 1
 
 
 def _is_plain(layer: nn.Module) -> bool:
@@ -74,10 +73,6 @@ def _is_plain(layer: nn.Module) -> bool:
     own = {name: value for name, value in vars(layer).items() if name not in ("_parameters", "_buffers")}
     has_hooks = any(value for name, value in own.items() if name.endswith("_hooks"))
     return not (has_hooks or tensors_in(own))
-
-
-def _any_rows(model: Model, samples: Samples) -> np.ndarray:
-    return samples.drawn(np.random.default_rng(0).random(model.batch))
 
 
 def _may_differ_later(model: Model, samples: Samples) -> bool:
@@ -91,11 +86,11 @@ def _may_differ_later(model: Model, samples: Samples) -> bool:
             differs.extend(named.get(option, ...) is not default for option, default in PLAIN_EMBEDDING.items())
         elif name in OF_THE_GRAPH:  # as in ``if x.requires_grad: x.register_hook(clip)``
             differs.append(inputs[0].requires_grad)
-        elif name not in OF_THE_FORMAT:  # a penalty may read the module's own weights, which that pass does not set
+        else:  # a layer may reach the module's own weights by another way, and that pass does not set them
             differs.append(not own_weights.isdisjoint(inputs))
 
     model.set_mode(dropout=True, batch_statistics=True)
-    call = samples.form.call(samples.name, samples.take(_any_rows(model, samples)), model.device)
+    call = samples.form.call(samples.name, samples.take(some_rows(samples, model.batch)), model.device)
     stand_ins = [weight.detach().requires_grad_() for weight in model.weights]
     try:
         with watched(note):
@@ -116,7 +111,7 @@ def _saved_bytes(model: Model, samples: Samples) -> int:
     sizes: list[int] = []
     counted = torch.autograd.graph.saved_tensors_hooks(lambda v: sizes.append(v.numel() * v.itemsize), lambda v: v)
     with plain_attention(model.device), counted, suppress(UsageError):  # the trial then fails too
-        model.loss_of(samples, _any_rows(model, samples), 0)
+        model.loss_of(samples, some_rows(samples, model.batch), 0)
     return sum(sizes)
 
 

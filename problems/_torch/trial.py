@@ -2,7 +2,8 @@
 
 import logging
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, suppress
 
 import numpy as np
 
@@ -28,6 +29,7 @@ MOST_CAPACITY = 256  # and in any pass
 SPLITS = 8  # batches whose loss is compared with that of their halves
 SUM_RTOL = 0.01  # a sum doubles with its rows, up to the rounding of half precision
 NUDGE = 0.01  # the share by which a weight is moved from the start; a weight of 0 is moved by its square
+FARTHER = 10  # times the start, where a penalty on large weights has begun
 
 
 def warn(text: str) -> None:
@@ -62,6 +64,21 @@ def nearby(model: Model, seed: int = 0) -> np.ndarray:
     start: np.ndarray = model.start.astype(dtype)
     moves = NUDGE * np.random.default_rng(seed).standard_normal(len(start), dtype)
     return start + moves * np.where(start == 0, NUDGE, start)
+
+
+def differs_within(model: Model, samples: Samples, block: AbstractContextManager[None]) -> bool:
+    """Whether a batch has another loss or gradient there, next to the start or farther out."""
+
+    def results() -> Iterator[np.ndarray]:
+        for point in (nearby(model), FARTHER * nearby(model)):
+            model.load(point)
+            yield _gradient(model, samples)
+            yield np.array(model.loss_of(samples, some_rows(samples, model.batch), 0).item())
+
+    before = list(results())
+    with block, suppress(UsageError):  # a name may now hold something that is not meant for the loss
+        return not all(agree(model, now, own) for now, own in zip(results(), before, strict=True))
+    return False
 
 
 def try_out(model: Model, original: nn.Module, clients: Sequence[Samples], held_out: Samples | None) -> None:
@@ -101,7 +118,7 @@ def _gradient(model: Model, samples: Samples, batches: int = 1) -> np.ndarray:
     return out
 
 
-def _rows(samples: Samples, count: int, seed: int = 0) -> np.ndarray:
+def some_rows(samples: Samples, count: int, seed: int = 0) -> np.ndarray:
     return samples.drawn(np.random.default_rng(seed).random(count))
 
 
@@ -112,7 +129,7 @@ def _fit_forms(model: Model, everyone: Sequence[Samples]) -> None:
     """Clients whose batches look alike share one trial."""
     found: dict[str, Form] = {}
     for samples in everyone:
-        batch = model.take(samples, _rows(samples, model.batch), 0)
+        batch = model.take(samples, some_rows(samples, model.batch), 0)
         look = repr((_look(batch), samples.has_pixels))
         if look not in found:
             found[look] = _fitting_form(model, samples, batch)
@@ -155,7 +172,7 @@ def _fitting_form(model: Model, samples: Samples, batch: object) -> Form:
 
 def _module_takes(model: Model, samples: Samples, form: Form) -> bool:
     try:
-        call = form.call(samples.name, model.take(samples, _rows(samples, model.batch), 0), model.device)
+        call = form.call(samples.name, model.take(samples, some_rows(samples, model.batch), 0), model.device)
         called("the module", model.module, *call.inputs, **call.named)
     except UsageError:
         return False
@@ -166,7 +183,7 @@ def _module_takes(model: Model, samples: Samples, form: Form) -> bool:
 
 
 def _require_own_weights(model: Model, original: nn.Module, samples: Samples) -> None:
-    read = set(leaves_of(model.loss_of(samples, _rows(samples, model.batch), 0))) - set(model.weights)
+    read = set(leaves_of(model.loss_of(samples, some_rows(samples, model.batch), 0))) - set(model.weights)
     for name in (name for name, weight in trained_weights(original).items() if weight in read):
         raise UsageError(
             f"the loss reads the weight {name} of your module in a way that cannot be led to the copy that runs "
@@ -199,7 +216,7 @@ def has_steady_batches(model: Model, samples: Samples) -> bool:
     """Whether one seed gives the same batch twice.  A Dataset may draw from a generator of its own."""
     if samples.columns is not None:
         return True
-    first, second = (tensors_in(model.take(samples, _rows(samples, model.batch), 0)) for _ in range(2))
+    first, second = (tensors_in(model.take(samples, some_rows(samples, model.batch), 0)) for _ in range(2))
     return len(first) == len(second) and all(map(is_same, first, second))
 
 
@@ -220,7 +237,7 @@ def _evaluated(model: Model, samples: Samples, rows: np.ndarray) -> tuple[float,
 
 
 def _require_mean(model: Model, samples: Samples) -> None:
-    rows = _rows(samples, max(model.batch // 2, 1))
+    rows = some_rows(samples, max(model.batch // 2, 1))
     once, twice = (_evaluated(model, samples, np.tile(rows, copies))[0] for copies in (1, 2))
     if once and math.isclose(twice, 2 * once, rel_tol=SUM_RTOL):
         raise UsageError("the loss must be a mean over the batch, but it is a sum; use reduction='mean'.")
@@ -230,7 +247,7 @@ def _require_mean(model: Model, samples: Samples) -> None:
 
 
 def _divides_inside(model: Model, samples: Samples) -> bool:
-    call = samples.form.call(samples.name, model.take(samples, _rows(samples, model.batch), 0), model.device)
+    call = samples.form.call(samples.name, model.take(samples, some_rows(samples, model.batch), 0), model.device)
     model.set_mode(dropout=True, batch_statistics=True)
     divisors = Divisors()
     with watched(divisors):
@@ -243,7 +260,7 @@ def _draws_from_python(model: Model, samples: Samples) -> bool:
     untouched = next_of_python()
     for is_training in (True, False):
         model.set_mode(dropout=is_training, batch_statistics=True)
-        loss = model.loss_of(samples, _rows(samples, model.batch), 0)
+        loss = model.loss_of(samples, some_rows(samples, model.batch), 0)
         if is_training:
             model.add_gradient(loss, 1.0, np.zeros_like(model.start))
         if next_of_python() != untouched:
@@ -255,7 +272,7 @@ def _is_separable(model: Model, samples: Samples) -> bool:
     """Half precision rounds a loss too coarsely for the usual tolerance, and gets that of its own format."""
     rtol = max(tolerance(model), *(2 * torch.finfo(dtype).eps for dtype in _formats(model)))
     for seed in range(SPLITS):
-        rows = _rows(samples, max(model.batch, 2), seed)
+        rows = some_rows(samples, max(model.batch, 2), seed)
         whole, count = _evaluated(model, samples, rows)
         halves = [_evaluated(model, samples, half) for half in np.array_split(rows, 2)]
         total = sum(loss * weight for loss, weight in halves if weight)
@@ -268,7 +285,7 @@ def _size(model: Model, samples: Samples) -> int:
     model.set_mode(dropout=True, batch_statistics=True)
     memory = Memory()
     with watched(memory):
-        model.loss_of(samples, _rows(samples, model.batch), 0)
+        model.loss_of(samples, some_rows(samples, model.batch), 0)
     return memory.bytes
 
 
@@ -279,7 +296,7 @@ def _joins(model: Model, samples: Samples) -> bool:
     divisors = Divisors()
     expected = _gradient(model, samples, alone.room)
     try:
-        model.loss_of(samples, _rows(samples, alone.room * model.batch), 0, divisors)
+        model.loss_of(samples, some_rows(samples, alone.room * model.batch), 0, divisors)
         model.passes = alone._replace(joins=True)
         return divisors.is_even and agree(model, _gradient(model, samples, alone.room), expected)
     except UsageError:
