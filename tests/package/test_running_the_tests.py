@@ -117,6 +117,23 @@ def test_every_file_of_ours_has_a_share_and_the_guards_always_run():
     assert all(any(re.fullmatch(pattern.replace("*", ".*"), file) for file in files) for pattern in shares.ALWAYS)
 
 
+def test_only_the_job_waits_for_its_two_shares_while_its_source_stays():
+    for file in (file.relative_to(TESTS).as_posix() for file in TESTS.rglob("test_*.py")):
+        usual, now = (sum(shares.is_due(file, k, whole_job=whole) for k in range(1, 7)) for whole in (True, False))
+        assert now == (2 if file.startswith("job/") else usual)
+
+
+def test_a_commit_to_the_source_of_the_job_is_noticed(pytester):
+    git = ["git", "-c", "user.name=x", "-c", "user.email=x@example.org"]
+    assert (TESTS.parent / shares.SOURCE_OF_THE_JOB).is_dir()
+    pytester.run(*git, "init")
+    for folder, is_of_the_job in (("tests/", False), (shares.SOURCE_OF_THE_JOB, True)):
+        pytester.makepyfile(**{f"{folder}one": ""})
+        pytester.run(*git, "add", folder)
+        pytester.run(*git, "commit", "--message", "x")
+        assert shares.job_has_changed.__wrapped__(pytester.path / "tests") == is_of_the_job
+
+
 def test_a_changed_file_runs_in_every_share_and_the_commits_choose_one(pytester, run):
     pytester.makepyfile(**{"theory/test_old": CASES})
     git = ["git", "-c", "user.name=x", "-c", "user.email=x@example.org"]
