@@ -36,6 +36,7 @@ MODERATE = Fraction(1, 4)  # as a normalised value, and as the step over its lim
 EXTREME_ALONE, EXTREME_TOGETHER = Fraction(1, 256), Fraction(1, 64)  # u, if there is one parameter or several
 FEW, MANY, VERY_MANY = 4, 64, 4096  # workers
 SHORT_STEP, LONG_STEP = Fraction(1, 1024), Fraction(64)  # over the limit
+LESS_SHORT_STEP = Fraction(1, 256)  # at the short step, rounding can decide whether a solve in doubles succeeds
 
 # What counts as a gap.
 WIDE_GAP = 32  # the theorem's floor over the least one, at the extreme point
@@ -72,6 +73,9 @@ def find_gap_in_floor(finding: Finding) -> Gap | None:
     ]
     for extreme_point, moderate_point in extreme_and_moderate:
         extreme = _compare_at(statement, extreme_point, WEIGHT_OF_START)
+        if extreme is None and extreme_point.step == SHORT_STEP:
+            extreme_point = extreme_point._replace(step=LESS_SHORT_STEP)
+            extreme = _compare_at(statement, extreme_point, WEIGHT_OF_START)
         if extreme is None:
             continue
         source = max(extreme.floor, key=extreme.looseness)

@@ -9,6 +9,7 @@ import sympy as sp
 from published import ASKED
 
 import verify_rates as vr
+from verify_rates.theory._lyapunov.find_theorem import order_gaps
 from verify_rates.theory._lyapunov.find_theorem.lower_floor import lower_floor
 from verify_rates.theory._lyapunov.find_theorem.search import Finding, conjecture_and_prove
 from verify_rates.theory._lyapunov.find_theorem.stages import first_template
@@ -135,3 +136,17 @@ def test_a_worse_order_is_named_and_a_worse_constant_is_not(error_feedback, limi
     lines = list(better_orders(Finding(error_feedback, None, [], statement, ""), {}))
     assert len(lines) == bool(said)
     assert all(said in line for line in lines)
+
+
+@pytest.mark.slow
+def test_a_gap_is_found_although_the_solve_at_the_shortest_step_fails(error_feedback, monkeypatch):
+    compare_at = order_gaps._compare_at
+
+    def fails_there(statement, point, start_weight):
+        return None if point.step == order_gaps.SHORT_STEP else compare_at(statement, point, start_weight)
+
+    monkeypatch.setattr(order_gaps, "_compare_at", fails_there)
+    floor = {Letter.SIGMA2: 2 * gamma, Letter.ZETA2_SUP: OF_HETEROGENEITY}
+    statement = error_feedback.statement((LIMIT,), {Letter.D: 3 / gamma}, floor)
+    gap = order_gaps.find_gap_in_floor(Finding(error_feedback, None, [], statement, ""))
+    assert (gap.source, gap.point.step) == (Letter.SIGMA2, order_gaps.LESS_SHORT_STEP)
